@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.declarations import at_least_once, busy, compensated, setup, unchecked
+from fencepost.base.declarations import at_least_once, busy, compensated, invariant, setup, unchecked
 from fencepost.base.host import require_supported_platform
 from fencepost.gate.reproducer.public_tools import (
     at_once,
@@ -69,6 +69,8 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "postgres",
     "race",
     "sqlite",
+    # For the pytest plugin.
+    "invariant",
     # For check files and test suites.
     "Call",
     "LeaseQueue",

@@ -87,7 +87,7 @@ def test_a_fork_that_hangs_in_a_lock_does_not_hang_the_test(monkeypatch):
         lock = threading.Lock()
         lock.acquire()
         os.register_at_fork(after_in_child=lock.acquire)
-        with contextlib.closing(checkpoint.Checkpoint(None)) as hanging, pytest.raises(Aborted, match="hangs"):
+        with contextlib.closing(checkpoint.Checkpoint(None, {})) as hanging, pytest.raises(Aborted, match="hangs"):
             hanging.wait_until_detached()
         return psutil.Process().children()
 

@@ -55,7 +55,7 @@ def test_a_bug_in_a_fork_is_not_blamed_on_the_request():
     def run(_link):
         ours, theirs = Channel.pair()
         _lifeline, their_lifeline = Channel.pair()
-        ForkServer(None, 0, None, [])._in_fork([theirs, their_lifeline], lambda: 1 / 0)
+        ForkServer(None, 0, None, [], {})._in_fork([theirs, their_lifeline], lambda: 1 / 0)
         return type(ours.receive())
 
     assert in_replay(run).value is InternalFailure

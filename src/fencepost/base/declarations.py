@@ -1,4 +1,4 @@
-"""The functions with which a check file tells Fencepost what it cannot infer.
+"""The functions with which a check file or a conftest.py tells Fencepost what it cannot infer.
 
 They are imported, and not options with a fixed name, because an existing check file may use any name for itself.
 They only mark another function, so reproducers leave them out.
@@ -14,6 +14,7 @@ FunctionT = TypeVar("FunctionT", bound=Callable[..., object])
 
 _BUSY_RESULTS = "__fencepost_busy__"
 _IS_SETUP = "__fencepost_setup__"
+_IS_INVARIANT = "__fencepost_invariant__"
 
 
 def setup(function: FunctionT, /) -> FunctionT:
@@ -36,6 +37,28 @@ def is_setup(value: object) -> bool:
     """Return whether ``setup`` has declared this value."""
     # Not ``isinstance`` or ``getattr``, which would make a lazy proxy such as Django's connection load its object.
     return type(value) is FunctionType and _IS_SETUP in vars(value)
+
+
+def invariant(function: FunctionT, /) -> FunctionT:
+    """Declare, in a conftest.py, what ``pytest --fencepost`` checks after each schedule and each crash.
+
+    The function reads through the project's ORM, and fails by returning False or with an assertion. With SQLAlchemy, it
+    may take a session as its only argument::
+
+        @fencepost.invariant
+        def no_stock_is_negative():
+            assert not Product.objects.filter(stock__lt=0).exists()
+    """
+    if not isinstance(function, FunctionType):
+        kind = type(function).__name__
+        raise TypeError(f"@fencepost.invariant belongs directly above a def, not on {kind!r} objects")
+    setattr(function, _IS_INVARIANT, True)
+    return function
+
+
+def is_invariant(value: object) -> bool:
+    """Return whether ``invariant`` has declared this value."""
+    return type(value) is FunctionType and _IS_INVARIANT in vars(value)  # as in `is_setup`
 
 
 def busy(*results: object) -> Callable[[FunctionT], FunctionT]:

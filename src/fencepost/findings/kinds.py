@@ -117,8 +117,10 @@ class Kind(StrEnum):
 class Symptom(StrEnum):
     """The harm that the plugin has demonstrated, from the worst to the least."""
 
+    BROKEN_INVARIANT = "broken-invariant"
+    """An invariant of the user's fails, although it holds in the serial runs."""
     BROKEN = "broken-from-then-on"
-    """Afterwards, the endpoint responds in a way that it never does in a serial run."""
+    """Afterwards, an endpoint responds in a way that it never does in a serial run."""
     ACCEPTED_TWICE = "accepted-twice"
     """Both requests succeed, although the second one fails or does nothing in a serial run."""
     EFFECT_TWICE = "effect-twice"

@@ -58,8 +58,8 @@ class Executor:
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())
         observation = replace(observation, drawn_ids=self.seed.drawn_ids())
-        if checks and self._invariant is not None and not execution.deadlocked:
-            observation = replace(observation, broken_invariant=self._check(self._invariant, execution, changed))
+        if checks and not execution.deadlocked:
+            observation = self._checked(observation, changed)
         self.seed.restore(changed)
         self.latest = observation
         return execution
@@ -90,10 +90,15 @@ class Executor:
                 "that it controls, and nothing may write after its actor has returned"
             )
 
-    def _check(self, invariant: Invariant, execution: Execution, changed: Contents) -> str | None:
+    def _checked(self, observation: Observation, changed: Contents) -> Observation:
+        """Add what the user's code says about the rows that an execution has just left."""
+        if self._invariant is None:
+            return observation
+        execution = observation.execution
         outcomes = [execution.outcomes[actor] for actor in self.actors]
-        outcome = self._call("check", partial(invariant.call, outcomes), changed)
-        return invariant.complaint(outcome, is_serial=bool(serial_order(execution)))
+        outcome = self._call("check", partial(self._invariant.call, outcomes), changed)
+        complaint = self._invariant.complaint(outcome, is_serial=bool(serial_order(execution)))
+        return replace(observation, broken_invariant=complaint)
 
     def _call(self, name: str, function: Callable[[], object], changed: Contents) -> Outcome:
         """Call a function of the user's that must not write, while the ``changed`` tables differ from the seed."""

@@ -1,7 +1,7 @@
 """What one execution has left behind: the results of its actors, and its changes to the rows."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -34,6 +34,8 @@ class Observation:
     """See ``Seed.drawn_ids``."""
     broken_invariant: str | None = None
     """What the user's ``check`` did, if it failed: ``returned False``, for instance."""
+    violations: Mapping[str, str] = field(default_factory=dict)
+    """The same for each of the plugin's invariants, by its name."""
 
     @property
     def changed_tables(self) -> set[str]:

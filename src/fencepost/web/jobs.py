@@ -26,6 +26,8 @@ class Job:
     """A request to examine by itself, or two that are to race. A channel to the checkpoint of each is attached."""
 
     requests: Sequence[RecordedRequest]
+    followers: Sequence[RecordedRequest] = ()
+    """See ``examination.followers``. Their channels come last."""
     features: Features
     is_of_fixture: bool = False
     memory_bytes: int = 0

@@ -68,6 +68,8 @@ class RecordedRequest:
     snapshot: Snapshot
     written_tables: frozenset[str] = frozenset()
     """Those of the snapshot that its statements name, apart from sessions."""
+    invariants: tuple[str, ...] = ()
+    """The names of those that apply to its test."""
 
     @property
     def method(self) -> str:

@@ -120,6 +120,9 @@ class Results:
     excluded: set[str] = field(default_factory=set)
     """The endpoints that the user does not want examined. They are not among the others."""
     edits: Edits = field(default_factory=Edits)
+    checked_invariants: set[str] = field(default_factory=set)
+    excused_invariants: dict[str, str] = field(default_factory=dict)
+    """Those that fail for some request even without a race or a crash, each with an example."""
 
     @property
     def is_complete(self) -> bool:
@@ -146,3 +149,5 @@ class Results:
         self.has_deselected_tests |= other.has_deselected_tests
         self.excluded |= other.excluded
         self.edits.add(other.edits)
+        self.checked_invariants |= other.checked_invariants
+        self.excused_invariants = other.excused_invariants | self.excused_invariants

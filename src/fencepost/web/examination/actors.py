@@ -16,6 +16,7 @@ from fencepost.web.examination.redis_relay import RedisRelay, SharedKeys, is_tim
 from fencepost.web.examination.replayer import Replayer, receive
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.records import HttpResponse
+from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import (
     CacheAccess,
     CacheChange,
@@ -57,6 +58,8 @@ class ActorPart:
     """How much later than in the test it happens."""
     translation: Translation = field(default_factory=dict, hash=False)
     """Unless it is empty, the request is that of a twin of the test's user."""
+    checks_invariants: bool = False
+    """Whether it does that in place of the request."""
 
 
 @dataclass(frozen=True)
@@ -70,6 +73,8 @@ class Served:
     logins: int = field(compare=False)
     response: HttpResponse | None = field(compare=False)
     """None after a crash."""
+    violations: Violations = field(default_factory=dict, compare=False, repr=False)
+    """Only for a check of the invariants."""
 
     @property
     def is_server_error(self) -> bool:
@@ -104,6 +109,7 @@ class Relay:
         self._has_tried_in_vain = False
         """Whether the last message has used a cache or Redis, and has changed nothing."""
         self._polls = 0
+        self._violations: Violations = {}
         self._previous: object = None
         self._ended_before = shared.ended
 
@@ -119,6 +125,7 @@ class Relay:
             effects=effects,
             logins=len(self._effects) - len(effects),
             response=response,
+            violations=self._violations,
         )
 
     def _begin(self) -> None:
@@ -129,13 +136,14 @@ class Relay:
     def _relay(self) -> HttpResponse | None:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
-        with part.replayer.replay(elapsed_s, part.translation) as channel:
+        with part.replayer.replay(elapsed_s, part.translation, checks_invariants=part.checks_invariants) as channel:
             while True:
                 message = receive(channel)
                 if isinstance(message, Responded):
                     part.replayer.note_loaded(message.loaded)
                     if message.file_failure is not None:
                         self._require_own_fault(message.file_failure)
+                    self._violations = message.violations
                     return message.response
                 if isinstance(message, Crash):
                     self._expire_cache_entries()

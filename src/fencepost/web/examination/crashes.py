@@ -4,9 +4,10 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
+from fencepost.web.examination.followers import Followers
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.crashes import CrashRuns, judge_crash
-from fencepost.web.examination.triage.harm import Harm
+from fencepost.web.examination.triage.harm import Harm, as_broken
 from fencepost.web.findings import Scenario
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
@@ -25,11 +26,15 @@ class HarmfulCrash:
     once: RequestRun
     twice: RequestRun
     parts: tuple[ActorPart, ActorPart]
-    """Those of ``run``."""
+    """Those of ``run``, without a follower."""
+    reference: RequestRun | None = None
+    """If a follower is broken, and so is the third actor of ``run``: the request without a crash, and that follower."""
+    complaint: str = ""
+    """What the invariant did that is broken, if any."""
 
 
 def explore_crashes(
-    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int
+    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int, followers: Followers
 ) -> tuple[list[HarmfulCrash], Exploration]:
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
     crashes = 0
@@ -48,7 +53,9 @@ def explore_crashes(
                 found.setdefault(_kind_of(crash.harm), crash)
             crashes += 1
     is_complete = len(points) <= budget and not testbed.obstacles
-    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete)
+    return [_with_follower(crash, followers) for crash in found.values()], Exploration(
+        Scenario.CRASH, crashes, is_complete
+    )
 
 
 def crash_points(run: RequestRun) -> Iterator[int]:
@@ -84,7 +91,7 @@ def _spread(points: Sequence[int], count: int) -> Sequence[int]:
 
 
 def _kind_of(harm: Harm) -> Hashable:
-    return harm.symptom, harm.rule
+    return harm.symptom, harm.rule, harm.invariant
 
 
 def _retry(
@@ -110,4 +117,17 @@ def _retry(
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment
-    return HarmfulCrash(judgment, runs.retried, once, twice, (crashing, retry))
+    complaint = {**runs.retried.violations, **crashed.violations}.get(judgment.invariant, "")
+    return HarmfulCrash(judgment, runs.retried, once, twice, (crashing, retry), complaint=complaint)
+
+
+def _with_follower(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
+    harm = crash.harm
+    if harm.is_error or not (harm.extra or harm.missing):
+        return crash
+    part = ActorPart(crash.parts[0].replayer)
+    breakage = followers.broken_by(crash.run.testbed, crash.parts, (), [[part], [part, part]])
+    if breakage is None:
+        return crash
+    harm = replace(as_broken(harm, crash.run), follower=breakage.endpoint)
+    return replace(crash, harm=harm, run=breakage.run, reference=breakage.reference)

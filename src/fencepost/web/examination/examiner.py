@@ -17,6 +17,7 @@ from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies
+from fencepost.web.examination.followers import Followers
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
@@ -54,27 +55,28 @@ class Examiner:
     def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> Generator[JobState]:
         """Yield after each stage. Closing this ends the checkpoints."""
         state = JobState()
-        replayers = [Replayer(*each) for each in zip(job.requests, checkpoints, strict=True)]
+        replayers = [Replayer(*each) for each in zip([*job.requests, *job.followers], checkpoints, strict=True)]
         with contextlib.ExitStack() as resources:
             scratch = tempfile.mkdtemp(dir=self.directory)
             resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
             for replayer in replayers:
                 resources.callback(replayer.close)
             try:
-                for _ in self._stages(replayers, Workspace(copies, scratch, self.options), state):
+                for _ in self._stages(job, replayers, Workspace(copies, scratch, self.options), state):
                     yield self._presentable(state, job)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
                 state.fail(job, as_obstacle(error))
         state.is_finished = True
         yield self._presentable(state, job)
 
-    def _stages(self, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
-        first, *others = replayers
+    def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
+        first, *others = replayers[: len(job.requests)]
         copy = workspace.copy_for(first)
         state.results.caveats.update(copy.caveats, kernel.caveats())
-        for replayer in replayers:
+        for replayer in (first, *others):
             workspace.prepare(replayer, copy)
-        examination = Examination(copy, self.options, state.results)
+        followers = Followers(replayers[len(job.requests) :], lambda replayer: workspace.prepare(replayer, copy))
+        examination = Examination(copy, self.options, state.results, followers)
         if others:
             state.is_examined = examination.examine_pair(first, *others)
             return

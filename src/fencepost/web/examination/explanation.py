@@ -1,6 +1,6 @@
 """Puts a harmful race or crash into words."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.base.text import counted
@@ -38,7 +38,8 @@ _RACES = {
     Scenario.PAIR: "if {0} and {1} run at once",
 }
 _RACE_SYMPTOMS = {
-    Symptom.BROKEN: "the endpoint is broken from then on",
+    Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
+    Symptom.BROKEN: "{endpoint} is broken from then on",
     Symptom.ACCEPTED_TWICE: "both requests are accepted where only one should be",
     Symptom.EFFECT_TWICE: "`{subject}` happens too often",
     Symptom.LOST_UPDATE: "an update of {subject} is lost",
@@ -52,7 +53,8 @@ _RACE_SYMPTOMS = {
     Symptom.SERVER_ERROR: "one request fails with a server error, but the data stays intact",
 }
 _CRASH_SYMPTOMS = {
-    Symptom.BROKEN: "the endpoint is broken from then on",
+    Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
+    Symptom.BROKEN: "{endpoint} is broken from then on",
     Symptom.EFFECT_TWICE: "the retry repeats `{subject}`",
     Symptom.APPLIED_TWICE: "the retry applies a change to {subject} again",
     Symptom.HALF_DONE: "its write to {subject} is missing, even after a retry",
@@ -94,11 +96,10 @@ def conclude_race(
     return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
 
 
-def explain_race(
-    race: HarmfulRace, scenario: Scenario, recordings: Sequence[RecordedRequest], parts: Sequence[ActorPart] = ()
-) -> Finding:
-    """Call it while the testbed is still set. With the ``parts`` of the race, a few runs find the stale read."""
+def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> Finding:
+    """Call it while the testbed is still set, since it takes a few runs to find the stale read."""
     harm, run = race.harm, race.run
+    recordings = [part.replayer.recording for part in parts]
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
     window = find_window(race, scenario, parts)
     place = place_of_race(race, window)
@@ -109,7 +110,7 @@ def explain_race(
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
     else:
         actors = [f"{'user' if scenario is Scenario.TWO_USERS else 'request'} {name}" for name in ACTOR_NAMES[:2]]
-    symptom = _RACE_SYMPTOMS[harm.symptom].format(subject=harm.subject)
+    symptom = _describe(harm, _RACE_SYMPTOMS)
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.CONCURRENCY,
@@ -119,7 +120,11 @@ def explain_race(
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference_of_race(race),
-        notes=_notes_on_cause(kind, conclusion) + _notes_on_place(place),
+        notes=[
+            *_notes_on_invariant(run.violations.get(harm.invariant)),
+            *_notes_on_cause(kind, conclusion),
+            *_notes_on_place(place),
+        ],
         help=advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm),
     )
     finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
@@ -128,8 +133,9 @@ def explain_race(
 
 def explain_crash(crash: HarmfulCrash, recording: RecordedRequest) -> Finding:
     harm, run = crash.harm, crash.run
-    symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
+    symptom = _describe(harm, _CRASH_SYMPTOMS)
     kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
+    reference = crash.reference or (crash.twice if harm.symptom is Symptom.BROKEN else crash.once)
     steps = steps_around(crash)
     place = place_of_crash(crash, steps)
     diagnostic = Diagnostic(
@@ -140,14 +146,21 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedRequest) -> Finding:
         excerpts=place.excerpts,
         actors=["request", "retry"],
         timeline=RequestTimeline(run).entries(crash_evidence(run) | _about(harm, run)),
-        difference=_difference(
-            harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
-        ),
-        notes=_notes_on_place(place),
+        difference=_difference(harm, run, reference, "a run without a crash"),
+        notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place),
         help=advice_for_crash(crash, kind, steps, recording.orm),
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
     return replace(finding, former=_former_identity(harm, [crash.once, run]))
+
+
+def _describe(harm: Harm, texts: Mapping[Symptom, str]) -> str:
+    endpoint = harm.follower or "the endpoint"
+    return texts[harm.symptom].format(subject=harm.subject, invariant=harm.invariant, endpoint=endpoint)
+
+
+def _notes_on_invariant(complaint: str | None) -> list[str]:
+    return [f"the invariant {complaint}"] if complaint else []
 
 
 def _former_identity(harm: Harm, runs: Sequence[RequestRun]) -> FormerIdentity:

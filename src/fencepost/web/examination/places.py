@@ -82,7 +82,7 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
             return False
         return race.harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
 
-    if parts and len({window.place for window in windows}) > 1:
+    if len({window.place for window in windows}) > 1:
         with testbed.surviving_obstacle(parts):
             for stretch in stretches:
                 if does_harm(stretch[-1]):

@@ -14,6 +14,7 @@ from fencepost.schedules.search import Coverage, Search, complexity, learning, s
 from fencepost.schedules.strategies import Chooser
 from fencepost.schedules.windows import find_windows, through_windows
 from fencepost.web.examination.actors import CACHE_REGION, ActorPart
+from fencepost.web.examination.followers import Followers
 from fencepost.web.examination.redis_relay import REDIS_REGION
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.answers import usual_answer
@@ -31,10 +32,10 @@ from fencepost.web.rules import Rule
 class HarmfulRace:
     harm: Harm
     run: RequestRun
-    """If the endpoint is broken, its third actor makes the request once more."""
+    """If an endpoint is broken, its third actor makes the request once more, or is a follower."""
     baseline: Baseline
     reference: RequestRun | None = None
-    """If the endpoint is broken, the same three requests without a race."""
+    """If an endpoint is broken, the same three requests without a race."""
 
 
 class _BudgetUsed(Exception):
@@ -51,6 +52,7 @@ class RequestRace:
         alone: Sequence[RequestRun],
         scenario: Scenario,
         budget: Budget,
+        followers: Followers,
     ) -> None:
         """``alone`` has a run of each request by itself."""
         self.testbed = testbed
@@ -59,6 +61,7 @@ class RequestRace:
         self.is_finished = False
         self._parts = parts
         self._budget = budget
+        self._followers = followers
         self._is_symmetric = parts[0] == parts[1]
         self._independence = Independence()
         self._oracle = SerialOracle(testbed.normalizer, self._observe_serially, tolerated=())
@@ -135,6 +138,7 @@ class RequestRace:
         second = first if self._is_symmetric else self.testbed.run(self._parts[1])
         self._oracle.calibrate((0,), alone[0].observation, first.observation)
         self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
+        self.testbed.excuse_invariants(self._parts[0], [*alone, *serial])
         answers = [
             usual_answer(alone[0], lambda: first, other=alone[1], serial=serial[1], actor=0),
             usual_answer(alone[1], lambda: second, other=alone[0], serial=serial[0], actor=1),
@@ -187,7 +191,8 @@ class RequestRace:
         baseline = self.baseline
         run = RequestRun(self.testbed, self._executor.latest)
         # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.
-        if self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run):
+        is_explained = self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run)
+        if is_explained and not run.violations:
             return None
         judgment = judge_race(run, baseline, self.scenario)
         return HarmfulRace(judgment, run, baseline) if isinstance(judgment, Harm) else judgment
@@ -233,7 +238,10 @@ class RequestRace:
         ):
             return Rule.SHARED_SESSION
         race = replace(race, harm=harm)
-        return self._with_later_request(race) if harm.extra or harm.missing else race
+        if harm.invariant or not (harm.extra or harm.missing):
+            return race
+        race = self._with_later_request(race)
+        return race if race.harm.is_error else self._with_follower(race)
 
     def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
@@ -247,6 +255,18 @@ class RequestRace:
         if not is_broken(afterwards, references):
             return race
         return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
+
+    def _with_follower(self, race: HarmfulRace) -> HarmfulRace:
+        first, second = self._parts
+        correct = [[first, second], [second, first]]
+        if not all(race.baseline.accepted(race.run)):
+            correct += [[first], [second]]
+        distinct = list(dict.fromkeys(map(tuple, correct)))
+        breakage = self._followers.broken_by(self.testbed, self._parts, race.run.execution.schedule, distinct)
+        if breakage is None:
+            return race
+        harm = replace(as_broken(race.harm, race.run), follower=breakage.endpoint)
+        return replace(race, harm=harm, run=breakage.run, reference=breakage.reference)
 
     def _is_guarded_by_session(self, baseline: Baseline) -> bool:
         """Return whether a serial repeat is refused only because the first request has changed the session.

@@ -71,10 +71,12 @@ class Replayer:
         assert self._setup is not None  # only a prepared checkpoint has replays
         remove_tree(Path(execution_directory(self._setup.scratch)))
 
-    def replay(self, elapsed_s: float, translation: Translation) -> contextlib.AbstractContextManager[Channel]:
+    def replay(
+        self, elapsed_s: float, translation: Translation, *, checks_invariants: bool = False
+    ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(StartReplay(elapsed_s, warm_up, translation))
+        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants))
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables

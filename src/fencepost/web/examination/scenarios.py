@@ -8,6 +8,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
+from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.footprints import Region
 from fencepost.schedules.participant import STALL_TIMEOUT_S
@@ -16,6 +17,7 @@ from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
+from fencepost.web.examination.followers import Followers
 from fencepost.web.examination.preparation import (
     obstacle_of,
     omission_of,
@@ -42,10 +44,11 @@ FIRST_SCHEDULES = 3
 class Examination:
     """Adds to ``results`` as it goes, so that they keep what was found before an obstacle."""
 
-    def __init__(self, copy: Copy, options: Options, results: Results) -> None:
+    def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
         self._copy = copy
         self._options = options
         self._results = results
+        self._followers = followers
         self._tests = Writer(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
@@ -55,7 +58,8 @@ class Examination:
         result = self._result_of(part)
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
-            race = RequestRace(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT, self._options.budget)
+            race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+            self._note_invariants(part, testbed)
             self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
         result.examined_requests += 1
         yield
@@ -87,7 +91,7 @@ class Examination:
                     continue
                 if not _may_overwrite(*alone) and not _may_overwrite(*reversed(alone)):
                     return False
-                race = RequestRace(testbed, parts, alone, Scenario.PAIR, self._options.budget)
+                race = self._race(testbed, parts, alone, Scenario.PAIR)
                 self._report(self._explore(race, parts[0]), race.scenario, Participants(parts, replayer))
                 return True
         return False
@@ -103,6 +107,13 @@ class Examination:
             self._add_obstacle(part, omission)
         if wrong_types := wrong_types_of(once, self._copy):
             self._add_obstacle(part, wrong_types)
+
+    def _note_invariants(self, part: ActorPart, testbed: Testbed) -> None:
+        recording = part.replayer.recording
+        self._results.checked_invariants.update(set(recording.invariants) - testbed.excused.keys())
+        for name, complaint in testbed.excused.items():
+            secrets = Secrets.of(testbed.seed, [])
+            self._results.excused_invariants[name] = secrets.conceal(f"in {recording.test}, it {complaint}")
 
     @contextlib.contextmanager
     def _noting_obstacle(self, part: ActorPart) -> Iterator[None]:
@@ -121,7 +132,7 @@ class Examination:
         try:
             with prepared_contention(self._copy, part, contention) as prepared:
                 if worklist.admits(contention, prepared):
-                    races = self._explore(RequestRace(*prepared, contention.scenario, self._options.budget), part)
+                    races = self._explore(self._race(*prepared, contention.scenario), part)
                     participants = Participants(prepared.parts, part.replayer, contention)
                     self._report(worklist.record(contention, races), contention.scenario, participants)
         except UnfitContention as reason:
@@ -129,6 +140,11 @@ class Examination:
                 worklist.skip(contention, str(reason))
             if not contention.is_guess:
                 self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
+
+    def _race(
+        self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario
+    ) -> RequestRace:
+        return RequestRace(testbed, parts, alone, scenario, self._options.budget, self._followers)
 
     def _explore(self, race: RequestRace, part: ActorPart, limit: int | None = None) -> list[HarmfulRace]:
         found = race.explore(limit)
@@ -145,16 +161,14 @@ class Examination:
 
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
         for race in races:
-            finding = explain_race(
-                race, scenario, [part.replayer.recording for part in participants.parts], participants.parts
-            )
+            finding = explain_race(race, scenario, participants.parts)
             if participants.contention:
                 finding = participants.contention.annotated(finding)
             self._results.findings.append(self._tests.for_race(finding, race, participants))
 
     def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording
-        found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total)
+        found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total, self._followers)
         self._add_exploration(testbed, part, exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
 

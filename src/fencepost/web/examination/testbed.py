@@ -19,7 +19,7 @@ from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
-from fencepost.storage.database import Seed
+from fencepost.storage.database import Contents, Seed
 from fencepost.storage.sql.effects import Effects, Regions
 from fencepost.web.examination.actors import ActorPart, Relay, Served, SharedState
 from fencepost.web.examination.changes import Change, Changes, ChangeType, changes_of
@@ -27,6 +27,7 @@ from fencepost.web.examination.names import is_named_like_log
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Declarations
 from fencepost.web.records import SESSION_TABLES, TableRows
+from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rule
 
@@ -47,6 +48,8 @@ class Testbed:
         """What has cut an exploration short, and is still to be reported."""
         self.dismissals: Counter[Rule] = Counter()
         """How many outcomes each rule has dismissed that are still to be reported."""
+        self.excused: dict[str, str] = {}
+        """The invariants that fail on these rows even without a race or a crash, each with its complaint."""
         self._consulted: set[str] = set()
         """The tables that a request reads before it inserts into them, if it does that at all."""
 
@@ -70,9 +73,28 @@ class Testbed:
             yield
         except (NotExamined, Inconclusive) as error:
             self.obstacles.append(error)
-            for part in parts:
-                part.replayer.end_replays()
-            self.seed.restore(self.seed.contents)
+            self._recover(parts)
+
+    @contextlib.contextmanager
+    def ignoring_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
+        """For runs that could only have added to what is known."""
+        try:
+            yield
+        except (NotExamined, Inconclusive):
+            self._recover(parts)
+
+    def _recover(self, parts: Sequence[ActorPart]) -> None:
+        for part in parts:
+            part.replayer.end_replays()
+        self.seed.restore(self.seed.contents)
+
+    def excuse_invariants(self, part: ActorPart, correct: Sequence["RequestRun"]) -> None:
+        """Take note of those that fail before any request, or after one of these runs."""
+        if part.replayer.recording.invariants:
+            with self.executor([ActorPart(part.replayer, checks_invariants=True)]) as executor:
+                self.excused |= RequestRun(self, executor.observe(replay(()))).results[0].violations
+            for run in correct:
+                self.excused |= run.violations
 
     def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
         """Follow the schedule, and then let the remaining parts take their turns."""
@@ -118,6 +140,11 @@ class RequestRun:
     @property
     def outlines(self) -> list[str]:
         return [result.outline for result in self.results]
+
+    @property
+    def violations(self) -> Violations:
+        """Those of the invariants that hold without a race or a crash."""
+        return {name: text for name, text in self.observation.violations.items() if name not in self.testbed.excused}
 
     @property
     def effect_calls(self) -> list[list[EffectCall]]:
@@ -186,6 +213,7 @@ class _ReplayExecutor(Executor):
         self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None, independence: Independence
     ) -> None:
         self._shared = SharedState()
+        self._first = parts[0]
         self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
         super().__init__(seed, self._thread_hosts, independence, invariant=invariant)
 
@@ -200,6 +228,17 @@ class _ReplayExecutor(Executor):
             if outcome.error is not None:  # that of the application is a response
                 raise outcome.error
         return execution
+
+    def _checked(self, observation: Observation, changed: Contents) -> Observation:
+        observation = super()._checked(observation, changed)
+        has_failed = any(outcome.error for outcome in observation.execution.outcomes.values())
+        if has_failed or self._first.checks_invariants or not self._first.replayer.recording.invariants:
+            return observation
+        check = ActorPart(self._first.replayer, checks_invariants=True)
+        outcome = self._call("an invariant", partial(self._act, check), changed)
+        if outcome.error is not None:
+            raise outcome.error
+        return replace(observation, violations=cast("Served", outcome.value).violations)
 
     def _act(self, part: ActorPart) -> Served:
         return Relay(part, self._shared).run()

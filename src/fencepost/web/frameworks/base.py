@@ -42,6 +42,9 @@ class IncomingRequest(Protocol):
     def replay(self, production: Production) -> HttpResponse:
         """Serve the request. This is called in a fork that was made before the application saw it."""
 
+    def application_context(self) -> AbstractContextManager[object]:
+        """Return the context that code needs in order to use the application's ORM outside of a request."""
+
 
 Record = Callable[[IncomingRequest], AbstractContextManager[None]]
 """A hook lets the application serve each request within this context."""

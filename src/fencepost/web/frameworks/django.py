@@ -81,6 +81,9 @@ class _Request:
         route = NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
         return endpoint_name(self.request.method, route, self.operation)
 
+    def application_context(self) -> contextlib.AbstractContextManager[object]:
+        return contextlib.nullcontext()
+
     def replay(self, _production: Production) -> HttpResponse:
         """The settings have been applied along with those of the database."""
         errors = []

@@ -34,7 +34,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
     def recording(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
         if current.get() is not None:  # a mounted application
             return call(app, environ, start_response)
-        recorded = _Request(functools.partial(call, app), app.config, environ, _operation_of(environ))
+        recorded = _Request(functools.partial(call, app), app, environ, _operation_of(environ))
 
         def note_status(status: str, *arguments: Any, **options: Any) -> Any:
             recorded.status = int(status.split(maxsplit=1)[0])
@@ -61,7 +61,7 @@ def _operation_of(environ: dict[str, Any]) -> Operation | None:
 @dataclass
 class _Request:
     application: Callable[..., Any]
-    config: dict[str, object]
+    app: Any
     environ: dict[str, Any]
     operation: Operation | None
     route: str | None = None
@@ -71,8 +71,12 @@ class _Request:
     def endpoint(self) -> str:
         return endpoint_name(self.environ["REQUEST_METHOD"], self.route or NO_ROUTE, self.operation)
 
+    def application_context(self) -> contextlib.AbstractContextManager[object]:
+        context: contextlib.AbstractContextManager[object] = self.app.app_context()
+        return context
+
     def replay(self, production: Production) -> HttpResponse:
-        self.config.update({name: value for name, value in production.settings.items() if name.isupper()})
+        self.app.config.update({name: value for name, value in production.settings.items() if name.isupper()})
         errors = []
         signal = importlib.import_module("flask").got_request_exception
         send = signal.send

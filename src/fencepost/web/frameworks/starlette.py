@@ -107,6 +107,9 @@ class _Request:
     def endpoint(self) -> str:
         return endpoint_name(self.scope["method"], route_template(self.path, self.routed_scope), self.operation)
 
+    def application_context(self) -> contextlib.AbstractContextManager[object]:
+        return contextlib.nullcontext()
+
     def replay(self, production: Production) -> HttpResponse:
         if self.body is None:
             raise NotExamined("receives its body as a stream, which cannot be replayed")

@@ -70,5 +70,8 @@ class Redirection(Protocol):
     async def commit_injected(self) -> None:
         """Commit a session that the test has injected, as the dependency that it replaces would."""
 
+    def new_session(self, *, is_async: bool) -> object:
+        """Return the argument of an invariant that takes one."""
+
     def require_copy(self) -> None:
         """Raise ``NotExamined`` if the replay has tried to bypass the copy."""

@@ -110,6 +110,9 @@ class DjangoRedirection:
     async def commit_injected(self) -> None:
         """Do nothing: Django ends its transactions itself."""
 
+    def new_session(self, *, is_async: bool) -> object:  # noqa: ARG002 - part of the protocol
+        raise TypeError("with Django's ORM, an invariant takes no argument")
+
     def require_copy(self) -> None:
         if self._has_missed_copy:
             raise NotExamined(MISSES_COPY)

@@ -3,6 +3,7 @@
 import contextlib
 import importlib
 import os
+import sys
 from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
@@ -88,6 +89,13 @@ class SqlAlchemyRedirection:
     async def commit_injected(self) -> None:
         await self._sessions.commit()
         await self._stand_ins.commit_inherited_connections()
+
+    def new_session(self, *, is_async: bool) -> object:
+        engine = self._stand_ins.reader(is_async=is_async)
+        if is_async:
+            asyncio = importlib.import_module("sqlalchemy.ext.asyncio")
+            return asyncio.AsyncSession(asyncio.AsyncEngine(engine))
+        return (sys.modules.get("sqlmodel") or importlib.import_module("sqlalchemy.orm")).Session(engine)
 
     def require_copy(self) -> None:
         if self._has_missed_copy:

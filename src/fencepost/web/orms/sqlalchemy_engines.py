@@ -80,10 +80,10 @@ class StandIns:
         """In production, a session is bound to an engine rather than to the connection of a fixture."""
         return bind.engine if bind in self._test_connections else bind
 
-    def synchronous_reader(self) -> Any:
+    def reader(self, *, is_async: bool) -> Any:
         configuration = _Configuration(
-            driver=_driver("", is_async=False),
-            is_async=False,
+            driver=_driver("", is_async=is_async),
+            is_async=is_async,
             replaces_sqlite=False,
             isolation_level="AUTOCOMMIT",
             json_serializer=None,

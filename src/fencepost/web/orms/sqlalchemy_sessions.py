@@ -99,7 +99,7 @@ class InheritedSessions:
             return
         state = sqlalchemy_private.refreshed_state(execution) or execution.lazy_loaded_from
         if state in self._held_by_test:
-            execution.bind_arguments["bind"] = self._stand_ins.synchronous_reader()
+            execution.bind_arguments["bind"] = self._stand_ins.reader(is_async=False)
             execution.update_execution_options(autoflush=False)
 
     def _redirected(self, connection_for_bind: Callable[..., Any]) -> Callable[..., Any]:

@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Callable, Generator, Sequence
+from pathlib import Path
 
 import pytest
 
@@ -10,9 +11,11 @@ from fencepost.web.channel import Channel
 from fencepost.web.edits.watch import Watch
 from fencepost.web.jobs import Await, Goal
 from fencepost.web.options import Options
+from fencepost.web.recording.invariants import invariants_for
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.recording.selection import submit_new
 from fencepost.web.regression.originals import own_node_id
+from fencepost.web.replay.invariants import Invariants
 from fencepost.web.results import Results
 from fencepost.web.settings import ineffective_settings
 
@@ -27,6 +30,8 @@ class RecordingHooks:
         self._path = path
         self._options = options
         self._watch = watch
+        self._invariants: dict[Path, Invariants] = {}
+        """By the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
         self._recorder = Recorder(options.endpoints, watch)
         self._resources = contextlib.ExitStack()
@@ -47,6 +52,9 @@ class RecordingHooks:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
         self._recorder.test = own_node_id(item)
         self._recorder.is_in_fixture = True
+        if item.path not in self._invariants:
+            self._invariants[item.path] = invariants_for(item)
+        self._recorder.invariants = self._invariants[item.path]
         if self._watch is not None:
             self._watch.test = item.path.resolve()
         result = yield
@@ -95,4 +103,4 @@ class RecordingHooks:
 
     def _discard_candidates(self) -> None:
         for candidate in self._recorder.take_candidates():
-            candidate.checkpoint.close()
+            candidate.close()

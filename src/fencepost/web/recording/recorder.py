@@ -6,7 +6,7 @@ import threading
 from collections import Counter
 from collections.abc import Hashable, Iterator
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import replace
 from posix import getpid  # tests may replace that of `os`
 from types import ModuleType
 
@@ -23,26 +23,16 @@ from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
+from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.records import RecordedRequest, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
+from fencepost.web.replay.invariants import Invariants
 from fencepost.web.results import Results
 
 MAX_KEPT = 20
 """For one test. Each checkpoint is a process."""
 WRITING_METHODS = ("POST ", "PUT ", "PATCH ", "DELETE ")
-
-
-@dataclass(frozen=True)
-class Candidate:
-    """A request that can be examined."""
-
-    recording: RecordedRequest
-    features: frozenset[Hashable]
-    """It is worth examining if no earlier request had one of these."""
-    updated_tables: set[str]
-    checkpoint: Checkpoint
-    is_of_fixture: bool
 
 
 class Recorder:
@@ -57,6 +47,10 @@ class Recorder:
         self.test = ""
         """The node id of the test that is running."""
         self.is_in_fixture = False
+        self.invariants: Invariants = {}
+        """Those of that test."""
+        self._seen: set[Hashable] = set()
+        """The features of the earlier tests. A request that has no others is unlikely to be examined."""
         self._pid = getpid()
         self._lock = threading.Lock()
         self._active: list[RequestTrace] = []
@@ -83,10 +77,11 @@ class Recorder:
         return stack
 
     def take_candidates(self) -> list[Candidate]:
-        """Return those since the last call. The caller must close their checkpoints."""
+        """Return those since the last call. The caller must close them."""
         with self._lock:
             candidates, self._candidates = self._candidates, []
             self._ordinals.clear()
+            self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
 
     def trace(self, statement: OrmStatement) -> None:
@@ -132,7 +127,7 @@ class Recorder:
         with self._lock:
             self.results.requests += 1
             try:
-                checkpoint = Checkpoint(request)
+                checkpoint = Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = Aborted(f"cannot be replayed: the test process cannot fork ({error_text(error)})")
             self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
@@ -144,6 +139,7 @@ class Recorder:
             self._active.remove(trace)
             try:
                 is_kept = self._keep(request, trace, checkpoint)
+                is_kept |= checkpoint is not None and self._keep_as_follower(request, trace, checkpoint)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
             finally:
@@ -172,6 +168,22 @@ class Recorder:
             result.add_obstacle(obstacle)
             return False
         self._candidates.append(candidate)
+        return True
+
+    def _keep_as_follower(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
+        endpoint, status = request.endpoint, request.status
+        new = [candidate for candidate in self._candidates if not candidate.features <= self._seen]
+        leaders = [candidate for candidate in new if candidate.wants_as_follower(endpoint, trace)]
+        if not leaders or status is None or trace.obstacle or not self._endpoints.admits(endpoint):
+            return False
+        try:
+            checkpoint.wait_until_detached()
+        except NotExamined:
+            return False
+        for leader in leaders:
+            leader.followers.append(
+                Follower(replace(leader.recording, endpoint=endpoint, status=int(status)), checkpoint)
+            )
         return True
 
     def _is_wanted(self, request: IncomingRequest, trace: RequestTrace) -> bool:
@@ -212,12 +224,13 @@ class Recorder:
             orm=trace.orm,
             snapshot=trace.snapshot,
             written_tables=trace.written_tables,
+            invariants=tuple(self.invariants),
         )
         features: set[Hashable] = set(trace.relevant_uses)
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
-        return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint, self.is_in_fixture)
+        return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture)
 
 
 def _is_meant_to_write(request: IncomingRequest) -> bool:

@@ -8,7 +8,7 @@ import psutil
 
 from fencepost.web.channel import Channel
 from fencepost.web.jobs import Claim, Features, Job
-from fencepost.web.recording.recorder import Candidate
+from fencepost.web.recording.candidates import Candidate
 
 
 def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
@@ -24,25 +24,27 @@ def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
                 _submit(pair, features, service)
     finally:
         for candidate in candidates:
-            candidate.checkpoint.close()
+            candidate.close()
 
 
 def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:
     """The later request comes first."""
     for earlier, later in combinations(candidates, 2):
         are_different = earlier.recording.endpoint != later.recording.endpoint
-        may_overwrite = earlier.updated_tables & later.updated_tables
+        may_overwrite = earlier.trace.updated_tables & later.trace.updated_tables
         if are_different and may_overwrite and not (earlier.recording.is_get or later.recording.is_get):
             yield later, earlier
 
 
 def _submit(candidates: Sequence[Candidate], features: Features, service: Channel) -> None:
+    followers = candidates[0].followers
     job = Job(
         requests=[candidate.recording for candidate in candidates],
+        followers=[follower.recording for follower in followers],
         features=features,
         is_of_fixture=any(candidate.is_of_fixture for candidate in candidates),
-        memory_bytes=len(candidates) * psutil.Process().memory_info().rss,
+        memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs
     )
+    checkpoints = [each.checkpoint for each in candidates] + [each.checkpoint for each in followers]
     with contextlib.ExitStack() as stack:
-        branches = [stack.enter_context(contextlib.closing(each.checkpoint.branch())) for each in candidates]
-        service.ask(job, branches)
+        service.ask(job, [stack.enter_context(contextlib.closing(each.branch())) for each in checkpoints])

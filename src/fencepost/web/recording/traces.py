@@ -54,6 +54,10 @@ class RequestTrace:
         return {use for use in self._uses if use.table in written}
 
     @property
+    def used_tables(self) -> set[str]:
+        return {use.table for use in self._uses}
+
+    @property
     def updated_tables(self) -> set[str]:
         return {use.table for use in self.writes if use.verb in (Verb.UPDATE, Verb.MERGE)}
 

@@ -6,9 +6,10 @@ from dataclasses import dataclass, replace
 
 from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
+from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
-from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.actors import ActorPart, Relay, SharedState
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.preparation import obstacle_of, usual_testbed
 from fencepost.web.examination.replayer import Replayer
@@ -16,7 +17,7 @@ from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.recording.recorder import Candidate
+from fencepost.web.recording.candidates import Candidate
 from fencepost.web.records import WITH_ERRORS, without_operation
 from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
 from fencepost.web.regression.contentions import contention_again
@@ -83,6 +84,20 @@ class ReplayFixture:
         query = self.query(sql)
         before = query()
         return Query(query.testbed, lambda: query() != before)
+
+    def violation(self, name: str) -> Query:
+        """Like ``query``, but the value is how one of your invariants fails, or None if it holds."""
+        _, testbed = self._require_testbed()
+        replayer = next(iter(self._replayers.values()))
+        if name not in replayer.recording.invariants:
+            raise Inconclusive(f"no invariant named {name!r} applies to {self._original.test}")
+
+        def read() -> str | None:
+            if current_actor() is None:
+                raise Inconclusive("an invariant can be read only in the check of a race, or with Query.after()")
+            return Relay(ActorPart(replayer, checks_invariants=True), SharedState()).run().violations.get(name)
+
+        return Query(testbed, read)
 
     def count_effects(self, name: str, *results: Result) -> int:
         """Count the mails, tasks or outgoing calls of this name. Those with the same idempotency key count as one."""

@@ -8,7 +8,9 @@ import pytest
 
 from fencepost.base.pytest_private import run_test
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.recording.recorder import Candidate, Recorder
+from fencepost.web.recording.candidates import Candidate
+from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.recorder import Recorder
 from fencepost.web.regression.originals import Marked
 from fencepost.web.results import Results
 
@@ -52,6 +54,7 @@ def running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
     """Run the original, and keep the checkpoints of its requests within the context."""
     recorder = Recorder(max_alike=MAX_ALIKE)
     recorder.test = Marked.on(test).test
+    recorder.invariants = invariants_for(original)
     candidates = []
     try:
         with recorder.installed():
@@ -69,4 +72,4 @@ def running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
         )
     finally:
         for candidate in [*candidates, *recorder.take_candidates()]:
-            candidate.checkpoint.close()
+            candidate.close()

@@ -17,8 +17,9 @@ INDENT = "    "
 _RESERVED = frozenset(
     {"actual", "allowed", "check", "crash", "crashed", "expected", "fencepost", "first", "retried", "retry", "second"}
 )
-_FIXED_SEGMENT = re.compile(r"(?<=/)[A-Za-z][\w.-]*(?=/|$)")
+_FIXED_SEGMENT = re.compile(r"(?<=/)[A-Za-z][\w.-]*(?=/| \(|$)|(?<= \()[A-Za-z][\w.-]*(?=[,)])")
 _PROMISES = {
+    Symptom.BROKEN_INVARIANT: "keeps_the_invariant",
     Symptom.BROKEN: "keeps_working",
     Symptom.ACCEPTED_TWICE: "is_accepted_once",
     Symptom.EFFECT_TWICE: "has_its_effect_once",
@@ -70,6 +71,12 @@ class Source:
         """Return the name of its variable."""
         name = self._new_name(probe.name)
         self.add(f"{name} = {FIXTURE}.{'has_changed' if probe.is_volatile else 'query'}({probe.sql!r})")
+        return name
+
+    def add_invariant(self, invariant: str) -> str:
+        """Return the name of the variable that tells how it fails."""
+        name = self._new_name("violation")
+        self.add(f"{name} = {FIXTURE}.violation({invariant!r})")
         return name
 
     def add_check(self, parameters: str, statements: Sequence[str], condition: str = "") -> None:

@@ -80,7 +80,10 @@ class Writer:
     def _write_race(self, source: Source, race: HarmfulRace, participants: Participants) -> None:
         names = _add_requests(source, participants)
         schedule = tuple(actor for actor in race.run.execution.schedule if actor < len(names))
-        if race.harm.effect is not None:
+        if race.harm.invariant:
+            violation = source.add_invariant(race.harm.invariant)
+            source.add_check("", [f"complaint = {violation}()", "assert complaint is None, complaint"])
+        elif race.harm.effect is not None:
             _check_effects_of_race(source, race)
         else:
             self._check_rows_of_race(source, race, RunPlan(participants.parts, schedule), names)
@@ -108,6 +111,11 @@ class Writer:
         if retry.delay_s:
             retry_name = "retry"
             source.add(f"retry = {name}.later(seconds={retry.delay_s:g})")
+        if crash.harm.invariant:
+            violation = source.add_invariant(crash.harm.invariant)
+            assertions = [f"assert {violation}.after({parts}) is None" for parts in ("crash", f"crash, {retry_name}")]
+            source.add(f"for crash in {name}.crashes():", *(INDENT + each for each in assertions))
+            return
         if crash.harm.effect is not None:
             _check_effects_of_crash(source, crash)
         else:
@@ -121,7 +129,7 @@ class Writer:
         if probe := find_probe(self._copy, crash.harm, crash.run, RunPlan(crash.parts), correct):
             query = source.add_probe(probe)
             source.add_check("crashed, retried", _expect(source, query, [[name], [name, name]]))
-        elif crash.run.outlines[-1] not in crash.twice.outlines:
+        elif crash.run.outlines[1] not in crash.twice.outlines:
             usual = list(dict.fromkeys(crash.twice.outlines))
             source.add_check("crashed, retried", [f"assert retried.response in {usual!r}"])
         else:

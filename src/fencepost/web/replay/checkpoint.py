@@ -16,6 +16,7 @@ from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import IncomingRequest
 from fencepost.web.obstacles import Aborted
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions
+from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import limit_resources, tether
 from fencepost.web.replay.server import ForkServer
 
@@ -33,7 +34,7 @@ class Checkpoint:
     Once it is detached, it can ``branch`` any number of times. The checkpoint itself stays as the test has left it.
     """
 
-    def __init__(self, request: IncomingRequest) -> None:
+    def __init__(self, request: IncomingRequest, invariants: Invariants) -> None:
         self._pid = 0
         positions = file_positions()
         self._channel, theirs = Channel.pair()
@@ -43,7 +44,7 @@ class Checkpoint:
             self._pid = _fork_quietly()
             if self._pid == 0:
                 try:
-                    _be_checkpoint(request, theirs, positions)
+                    _be_checkpoint(request, invariants, theirs, positions)
                 finally:
                     _exit(0)  # run no finalizer
         except OSError:
@@ -55,6 +56,8 @@ class Checkpoint:
 
     def wait_until_detached(self) -> None:
         """Return once the checkpoint holds no lock and no connection of the test, and is no longer its child."""
+        if not self._pid:
+            return
         try:
             self._channel.send(None)
             if not self._channel.is_ready(DETACH_TIMEOUT_S):
@@ -90,7 +93,9 @@ def _fork_quietly() -> int:
         return fork()
 
 
-def _be_checkpoint(request: IncomingRequest, channel: Channel, positions: Mapping[int, int]) -> None:
+def _be_checkpoint(
+    request: IncomingRequest, invariants: Invariants, channel: Channel, positions: Mapping[int, int]
+) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
     request_time = time()
@@ -105,7 +110,7 @@ def _be_checkpoint(request: IncomingRequest, channel: Channel, positions: Mappin
     nice(NICENESS)
     limit_resources()
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
-    ForkServer(request, request_time, channel, inherited).serve()
+    ForkServer(request, request_time, channel, inherited, invariants).serve()
 
 
 def _branch(channel: Channel) -> Channel:

@@ -9,6 +9,7 @@ from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.orms.base import Address
 from fencepost.web.records import HttpResponse, OrmName, Snapshot
+from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
 
@@ -55,6 +56,8 @@ class StartReplay:
     warm_up: Sequence[Loadable] = ()
     """What an earlier replay had to load."""
     translation: Translation = field(default_factory=dict)
+    checks_invariants: bool = False
+    """Whether to do that in place of the request."""
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
@@ -160,6 +163,7 @@ class Responded:
     response: HttpResponse
     loaded: Sequence[Loadable]
     file_failure: FileFailure | None = None
+    violations: Violations = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

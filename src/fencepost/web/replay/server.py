@@ -11,6 +11,7 @@ import sys
 import threading
 import warnings
 from collections.abc import Callable, Sequence
+from http import HTTPStatus
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
@@ -33,6 +34,7 @@ from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.files.overlay import Overlay
 from fencepost.web.replay.files.patches import FilePatches
 from fencepost.web.replay.hashes import remember_hashes
+from fencepost.web.replay.invariants import Invariants, check
 from fencepost.web.replay.limits import tether
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import (
@@ -66,12 +68,18 @@ class ForkServer:
     _file_patches: FilePatches
 
     def __init__(
-        self, request: IncomingRequest, request_time: float, channel: Channel, inherited: Sequence[Inherited]
+        self,
+        request: IncomingRequest,
+        request_time: float,
+        channel: Channel,
+        inherited: Sequence[Inherited],
+        invariants: Invariants,
     ) -> None:
         self._request = request
         self._request_time = request_time
         self._channel = channel
         self._inherited = inherited
+        self._invariants = invariants
         self._link = Link()
         self._sandbox: Sandbox | None = None
 
@@ -152,6 +160,10 @@ class ForkServer:
         watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
         self._overlay.begin()
+        if message.checks_invariants:
+            with self._request.application_context():
+                violations = check(self._invariants, self._orm)
+            return Responded(HttpResponse(HTTPStatus.OK.value), watch.loaded(), violations=violations)
         try:
             with self._as_user(message.translation):
                 response = self._serve_request()

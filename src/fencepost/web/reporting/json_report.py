@@ -43,6 +43,7 @@ def render(report: Report) -> str:
         "partly_examined": _reasons(report.coverage.partly_examined),
         "excluded": sorted(map(one_line, results.excluded)),
         "changed": _edits(report),
+        "invariants": sorted(results.checked_invariants),
         "unfinished": results.unfinished,
         "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
         "caveats": sorted(map(one_line, results.caveats)),

@@ -7,6 +7,7 @@ from fencepost.base.text import one_line
 from fencepost.findings.paths import relative_path
 from fencepost.findings.templates import load_template
 from fencepost.web.reporting.causes import fold
+from fencepost.web.reporting.choices import rows_on_choices
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
@@ -45,6 +46,7 @@ _TEMPLATE_FUNCTIONS = (
     place_of,
     relative_path,
     remarks_of,
+    rows_on_choices,
     skipped_heading,
 )
 

@@ -127,6 +127,11 @@ class Report:
         if self.breakdown:
             problems.append(self._describe(self.breakdown))  # a failure, such as a lost server, is the deeper cause
         problems += self.errors
+        for name, example in sorted(self.results.excused_invariants.items()):
+            if name not in self.results.checked_invariants:
+                problems.append(
+                    f"the invariant {name} was never checked, since it fails even without a race: {example}"
+                )
         if self._was_interrupted:
             problems.append(self._incomplete())
         for obstacle, names in self._further_obstacles(InternalFailure).items():

@@ -10,8 +10,8 @@ from fencepost.findings.layout import INDENT, Level, Remark, diagnostic_lines, e
 from fencepost.findings.paths import relative_path
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause, Group, fold
+from fencepost.web.reporting.choices import rows_on_choices
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
-from fencepost.web.reporting.limits import limits_of
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
     describe_entry,
@@ -143,8 +143,8 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
 
     options, coverage = report.options, report.coverage
     lines = row("examined", coverage.endpoints_phrase)
-    for label, text in limits_of(report):
-        lines += row(label, text, styles.CAUTION)
+    for label, text in rows_on_choices(report):
+        lines += row(label, text)
     if coverage.examined:
         hint = "" if options.verbose else _hint_at_details(report)
         lines += row("explored", describe_explorations(coverage.explorations))

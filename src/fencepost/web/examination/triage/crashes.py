@@ -21,6 +21,7 @@ from fencepost.web.examination.triage.harm import (
     Harm,
     Judgment,
     as_broken,
+    as_violation,
     first_written,
     is_broken,
     lost_effects,
@@ -57,7 +58,13 @@ class CrashRuns:
 
 
 def judge_crash(runs: CrashRuns) -> Judgment | None:
-    """Return None if the outcome is correct."""
+    """Return None if the outcome is correct. An invariant must hold even before the retry."""
+    judgment = _judge_outcome(runs)
+    broken = [run for run in (runs.crashed, runs.retried) if run.violations]
+    return as_violation(judgment, broken[0]) if broken else judgment
+
+
+def _judge_outcome(runs: CrashRuns) -> Judgment | None:
     judgment = _judge(runs)
     if not isinstance(judgment, Harm) and isinstance(in_logs := _harm_to_rows(runs.with_logs()), Harm):
         judgment = replace(in_logs, rule=Rule.LOG)

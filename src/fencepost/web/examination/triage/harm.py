@@ -28,6 +28,10 @@ class Harm:
     effect: Effect | None = None
     is_stuck: bool = False
     """Whether a crash has left a flag that is meant to be set only while the request runs."""
+    invariant: str = ""
+    """The name of the one that is broken, if any."""
+    follower: str = ""
+    """The endpoint that is broken, if that is another one."""
     rule: Rule = Rule.HARM
     former_subject: str = ""
     """The table that release 0.6 has named for this outcome, if that may be another one."""
@@ -45,7 +49,7 @@ class Harm:
 
     @property
     def cause(self) -> Hashable:
-        return self.symptom, self.subject, self.rule.rank
+        return self.symptom, self.subject, self.rule.rank, self.invariant
 
 
 Judgment = Harm | Rule
@@ -77,6 +81,15 @@ def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
     if isinstance(judgment, Harm):
         return replace(judgment, symptom=Symptom.BROKEN, rule=Rule.HARM)
     return Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
+
+
+def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
+    """Return the harm of a run that has broken an invariant. The user's word goes before any rule of triage."""
+    name = min(run.violations)
+    if isinstance(judgment, Harm) and judgment.subject in run.observation.changed_tables:
+        return Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
+    subject = first_written(run, tables_of(run.changes) or run.observation.changed_tables)
+    return Harm(Symptom.BROKEN_INVARIANT, subject, invariant=name)
 
 
 def surplus_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:

@@ -14,6 +14,7 @@ from fencepost.web.examination.triage.baseline import Baseline, write_differentl
 from fencepost.web.examination.triage.harm import (
     Harm,
     Judgment,
+    as_violation,
     first_written,
     lost_effects,
     surplus_effects,
@@ -28,7 +29,12 @@ from fencepost.web.rules import Rank, Rule
 
 
 def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
-    """No serial order may explain the race."""
+    """No serial order may explain the race, unless it has broken an invariant."""
+    judgment = _judge_outcome(race, baseline, scenario)
+    return as_violation(judgment, race) if race.violations else judgment
+
+
+def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
     judgment = _judge(race, baseline, scenario)
     if isinstance(judgment, Harm):
         return judgment

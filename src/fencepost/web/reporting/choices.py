@@ -1,4 +1,4 @@
-"""Says how the user's options have narrowed a run."""
+"""Says how the user's options and invariants have shaped a run."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,7 @@ from fencepost.base.text import counted
 from fencepost.web.reporting.report import Report, abridged
 
 
-def limits_of(report: Report) -> Iterator[tuple[str, str]]:
+def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each row of the summary."""
     results = report.results
     if report.options.revision is not None:
@@ -14,9 +14,19 @@ def limits_of(report: Report) -> Iterator[tuple[str, str]]:
     if results.excluded:
         names = abridged(sorted(results.excluded), verbose=report.options.verbose)
         yield "excluded", f"{counted(len(results.excluded), 'endpoint')}: {names}"
+    if results.checked_invariants:
+        yield "checked", f"{counted(len(results.checked_invariants), 'invariant')}: {_describe_invariants(report)}"
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
+
+
+def _describe_invariants(report: Report) -> str:
+    results = report.results
+    partly = sorted(results.checked_invariants & results.excused_invariants.keys())
+    texts = [abridged(sorted(results.checked_invariants), verbose=report.options.verbose)]
+    texts += [f"{name} only where it holds without a race ({results.excused_invariants[name]})" for name in partly]
+    return "; ".join(texts)
 
 
 def _describe_edits(report: Report) -> str:

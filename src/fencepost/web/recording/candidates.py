@@ -1,0 +1,42 @@
+"""The requests of a test that are kept until it has ended, each with its checkpoint."""
+
+from collections.abc import Hashable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from fencepost.web.recording.traces import RequestTrace
+from fencepost.web.records import RecordedRequest
+from fencepost.web.replay.checkpoint import Checkpoint
+
+MAX_FOLLOWERS = 2
+
+
+class Follower(NamedTuple):
+    """A later request of the same test, which uses a table that a candidate writes."""
+
+    recording: RecordedRequest
+    checkpoint: Checkpoint
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A request that can be examined."""
+
+    recording: RecordedRequest
+    features: frozenset[Hashable]
+    """It is worth examining if no earlier request had one of these."""
+    trace: RequestTrace
+    checkpoint: Checkpoint
+    is_of_fixture: bool
+    followers: list[Follower] = field(default_factory=list)
+
+    def close(self) -> None:
+        self.checkpoint.close()
+        for follower in self.followers:
+            follower.checkpoint.close()
+
+    def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
+        """The examiner repeats the request itself in any case."""
+        endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
+        depends = any(use.table in trace.used_tables for use in self.trace.writes)
+        return depends and endpoint not in endpoints and len(self.followers) < MAX_FOLLOWERS

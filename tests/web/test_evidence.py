@@ -1,0 +1,104 @@
+"""A later request of the test, or an invariant of the user's, decides that an outcome is an error."""
+
+DJANGO_INVARIANTS = """
+import fencepost
+
+@fencepost.invariant
+def closed_once():
+    from desk.models import TicketLog
+    assert TicketLog.objects.count() <= 1, "closed twice"
+
+@fencepost.invariant
+def load_is_counted():
+    from desk.models import Agent
+    return all(agent.load == agent.assignment_set.count() for agent in Agent.objects.all())
+
+@fencepost.invariant
+def has_a_ticket():
+    from desk.models import Ticket
+    return Ticket.objects.exists()
+
+@fencepost.invariant
+def has_a_typo():
+    return Tiket.objects.exists()
+"""
+DJANGO_FIXES = [
+    ("desk/views.py", "from django.db.models", "from django.db import transaction\nfrom django.db.models"),
+    ("desk/views.py", "def assign", "@transaction.atomic\ndef assign"),
+    ("desk/views.py", "def close", "@transaction.atomic\ndef close"),
+    ("desk/views.py", "Ticket.objects.get()", "Ticket.objects.select_for_update().get()"),
+]
+SQLALCHEMY_INVARIANTS = """
+import fencepost
+from bank import Account, Payout, Session
+from sqlalchemy import func, select
+
+MONEY = select(Account.balance + select(func.coalesce(func.sum(Payout.amount), 0)).scalar_subquery())
+
+@fencepost.invariant
+def a_given_session(session):
+    return session.scalar(MONEY) == 100
+
+@fencepost.invariant
+async def an_async_session(session):
+    return await session.scalar(MONEY) == 100
+
+@fencepost.invariant
+def its_own_session():
+    with Session() as session:
+        return session.scalar(MONEY) == 100
+"""
+
+
+def errors_of(outcome):
+    return {finding["message"] for finding in outcome.report["findings"] if finding["harmful"]}
+
+
+def test_a_note_becomes_an_error_if_a_later_request_of_the_test_breaks(project):
+    desk = project("django_desk")
+    blind = desk.run("-k", "blind")
+    assert (errors_of(blind), set(blind.symptoms(harmful=False))) == (set(), {"POST /close", "POST /add_queue"})
+
+    looking = desk.run("-k", "looking")
+    assert errors_of(looking) == {
+        "if POST /close is sent twice at once, GET /show_closing is broken from then on",
+        "if the server crashes during POST /close, GET /show_closing is broken from then on",
+        "if the server crashes during POST /add_queue, GET /list_queues is broken from then on",
+    }
+    assert "a later request responds 500: MultipleObjectsReturned" in looking.output
+    desk.keep_regression_tests(looking)
+    messages, passed = desk.run_regression_tests()
+    assert (len(messages), passed) == (3, 0)
+
+
+def test_an_invariant_is_checked_after_races_and_crashes_wherever_it_holds_without_them(project):
+    desk = project("django_desk")
+    (desk.directory / "conftest.py").write_text(DJANGO_INVARIANTS)
+    outcome = desk.run("-k", "assigning or closing and blind")
+    assert errors_of(outcome) == {
+        "if POST /close is sent twice at once, the invariant `closed_once` is broken",
+        "if the server crashes during POST /assign, the invariant `load_is_counted` is broken",
+    }
+    assert "note: the invariant raised AssertionError: closed twice" in outcome.output
+    assert "has_a_ticket only where it holds without a race (in test_desk.py::test_assigning, it returned False)" in (
+        outcome.output
+    )
+    (error,) = outcome.report["errors"]
+    assert error.startswith("the invariant has_a_typo was never checked")
+    assert "it raised NameError" in error
+
+    desk.keep_regression_tests(outcome)
+    output = desk.run_plain("-k", "test_regression_").stdout
+    assert "check raised AssertionError: raised AssertionError: closed twice" in output
+    assert "assert 'returned False' is None" in output
+    desk.edit(DJANGO_FIXES)
+    assert desk.run_regression_tests() == ([], 2)
+
+
+def test_an_invariant_of_sqlalchemy_takes_a_session_or_makes_its_own(project):
+    bank = project("sqlalchemy_bank")
+    (bank.directory / "conftest.py").write_text(SQLALCHEMY_INVARIANTS)
+    outcome = bank.run("-k", "fastapi and right or flask and wrong")
+    assert outcome.report["invariants"] == ["a_given_session", "an_async_session", "its_own_session"]
+    assert "only where it holds" not in outcome.output
+    assert outcome.symptoms() == {"POST /flask/wrong": {"broken-invariant"}}
