@@ -76,3 +76,18 @@ def test_the_error_of_a_flask_replay_is_noted_without_connecting_to_a_signal(mon
     with recorded_by(flask_requests, flask) as requests:
         app.test_client().post("/a")
     assert requests[0].replay(Production({}, None)).error == "KeyError: 'a'"
+
+
+def test_a_refusal_is_no_server_error_even_if_an_extension_signals_it():
+    app = flask.Flask(__name__)
+    app.post("/<name>")(lambda name: flask.abort(409, name))
+
+    @app.errorhandler(409)
+    def as_flask_restx_does(error):
+        flask.got_request_exception.send(app, exception=error)
+        return "", error.code
+
+    with recorded_by(flask_requests, flask) as requests:
+        app.test_client().post("/a")
+    response = requests[0].replay(Production({}, None))
+    assert (response.status, response.error) == (409, "")

@@ -89,6 +89,8 @@ class _Request:
         run_wsgi_app = importlib.import_module("werkzeug.test").run_wsgi_app
         with patched(signal, "send", noting_error):
             chunks, status, headers = run_wsgi_app(self.application, self.environ, buffered=True)
-        if errors:
+        response = HttpResponse.of(int(status.split()[0]), headers, b"".join(chunks))
+        is_refusal = 400 <= response.status < 500  # Flask-RESTX and Flask-RESTful send the signal for these, too
+        if errors and not is_refusal:
             return errors[0]
-        return with_error_codes(HttpResponse.of(int(status.split()[0]), headers, b"".join(chunks)), self.operation)
+        return with_error_codes(response, self.operation)
