@@ -37,10 +37,10 @@ from fencepost.web.translation import Translation
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
 """Marks a step that has set a cache entry or a Redis key which never expires, as a lock without a timeout is."""
-MAX_POLLS = 600
+MAX_POLLS = 200
 """A replay that sleeps this often while it waits for a lock in a cache or in Redis is ended, as a gateway would do.
 
-The scheduler lets it get this far only if no other replay can release the lock. For redis-py's lock, it is a minute.
+The scheduler lets it get this far only if no other replay can release the lock. For redis-py's lock, it is 20 s.
 """
 
 CACHE_REGION = "(cache)"
