@@ -36,7 +36,7 @@ def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     export = outcome.directory / "visits" / "export.csv"
     assert export.read_text() == "once\nunbuffered\n"
     assert outcome.obstacles("POST /export_unbuffered")[0].startswith(f"writes the file {export} (visits/views.py:")
-    assert "help: a replay is stopped before it writes a file" in outcome.output
+    assert "help: a replay is stopped before it writes a real file" in outcome.output
     assert outcome.obstacles("POST /announce")[0].startswith("uses a connection to 127.0.0.1:")
 
 

@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack
 from fencepost.storage.sql.effects import Isolation
+from fencepost.web.redis_keys import InitialKeys
 from fencepost.web.schemas.base import PostgresSchema, Schema
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
@@ -68,6 +69,8 @@ class RecordedRequest:
     snapshot: Snapshot
     written_tables: frozenset[str] = frozenset()
     """Those of the snapshot that its statements name, apart from sessions."""
+    redis_keys: InitialKeys = field(default_factory=dict)
+    """Those that it has used on a real server. A checkpoint has the keys of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
     """The names of those that apply to its test."""
 

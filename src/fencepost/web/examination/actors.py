@@ -105,7 +105,7 @@ class Relay:
         self._shared = shared
         self._effects: list[Effect] = []
         self._cache_keys: set[CacheKey] = set()
-        self._redis = RedisRelay(actor, shared.redis)
+        self._redis = RedisRelay(actor, shared.redis, part.replayer.recording.redis_keys)
         self._has_tried_in_vain = False
         """Whether the last message has used a cache or Redis, and has changed nothing."""
         self._polls = 0

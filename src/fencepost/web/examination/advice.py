@@ -55,7 +55,7 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Win
 def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] | None, orm: OrmName) -> str:
     harm = crash.harm
     if harm.subject == THE_CACHE:
-        return "give the entry in the cache a timeout"
+        return "give the entry in the cache, or the key in Redis, a timeout"
     if harm.symptom is Symptom.MAIL_TWICE:
         kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
     advice = remedy_for(kind, _LAYERS[orm], trigger=Trigger.KILL, effect=f"`{harm.subject}`")

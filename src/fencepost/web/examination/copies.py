@@ -251,7 +251,10 @@ class Copy:
     def _replacement(self, key: str, table: TableRows) -> Iterator[str]:
         name, columns = self._names[key], self._columns[key]
         yield f"DELETE FROM {name}"
-        if not table.rows:
+        if not table.rows:  # its ids must not depend on the rows that the copy has had before
+            yield from (
+                f"SELECT setval({literal(each.sequence)}, 1, false)" for each in columns.values() if each.sequence
+            )
             return
         stored = {place: column for place, column in enumerate(table.columns) if column in columns}
         types = {place: columns[column].type for place, column in stored.items()}

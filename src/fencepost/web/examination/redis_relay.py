@@ -3,7 +3,7 @@
 The keys are not compared between executions. Like the entries of a cache, they matter through what the requests then
 do to the database. They also follow the same rules:
 
-- A request finds the keys of its test, if those are known, except for those that a replay has changed.
+- A request finds the keys of its test, except for those that a replay has changed.
 - A key expires only after a crash of the request that has changed it.
 """
 
@@ -22,7 +22,8 @@ from fencepost.storage.redis.responses import MAX_PEEK_BYTES, split_responses
 from fencepost.storage.redis.snapshots import NEVER, Key
 from fencepost.web.examination.redis_server import ReplayRedis, replay_redis
 from fencepost.web.obstacles import Aborted, NotExamined
-from fencepost.web.replay.messages import InitialKeys, RedisKey, RedisPacket
+from fencepost.web.redis_keys import InitialKeys, RedisKey
+from fencepost.web.replay.messages import RedisPacket
 
 REDIS_REGION = "(redis)"
 _EXPIRE = (b"EXPIRE", b"PEXPIRE")
@@ -51,11 +52,11 @@ class RedisResult:
 class RedisRelay:
     """Serves one replay. Call ``close`` last."""
 
-    def __init__(self, actor: Actor, shared: SharedKeys) -> None:
+    def __init__(self, actor: Actor, shared: SharedKeys, initial: InitialKeys) -> None:
         self._actor = actor
         self._shared = shared
         self._connections: dict[object, socket.socket] = {}
-        self._initial: InitialKeys = {}
+        self._initial = initial
         self._changed: set[RedisKey] = set()
 
     def close(self) -> None:

@@ -20,7 +20,7 @@ from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Aborted, NotExamined
-from fencepost.web.replay.messages import InitialKeys, RedisKey
+from fencepost.web.redis_keys import InitialKeys, RedisKey
 
 _USER = "replay"
 # The first two could reach other servers or files. After the others, responses would no longer match the commands.

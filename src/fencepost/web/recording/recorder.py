@@ -23,6 +23,7 @@ from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
+from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.records import RecordedRequest, without_operation
@@ -60,12 +61,14 @@ class Recorder:
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        """Hook into the frameworks and the ORMs, whenever they are imported."""
+        """Hook into the frameworks, the ORMs and the clients of Redis, whenever they are imported."""
         with contextlib.ExitStack() as stack:
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
             for orm in (django_orm, sqlalchemy):
                 stack.enter_context(when_imported(orm.MODULE, functools.partial(self._hook_orm, orm)))
+            for module in redis.MODULES:
+                stack.enter_context(when_imported(module, functools.partial(redis.hook, self._current_trace)))
             yield
 
     def _hook_orm(self, orm: ModuleType, module: ModuleType) -> contextlib.ExitStack:
@@ -86,7 +89,7 @@ class Recorder:
 
     def trace(self, statement: OrmStatement) -> None:
         trace = self._current_trace()
-        if trace is None or getpid() != self._pid:
+        if trace is None:
             return
         try:
             trace.add(statement)
@@ -117,6 +120,8 @@ class Recorder:
 
     def _current_trace(self) -> RequestTrace | None:
         """A thread that works for a request may lack its context. That is no problem unless requests overlap."""
+        if getpid() != self._pid:
+            return None
         own, active = self._own_trace.get(), list(self._active)
         if own in active:
             return own
@@ -181,9 +186,8 @@ class Recorder:
         except NotExamined:
             return False
         for leader in leaders:
-            leader.followers.append(
-                Follower(replace(leader.recording, endpoint=endpoint, status=int(status)), checkpoint)
-            )
+            recording = replace(leader.recording, endpoint=endpoint, status=int(status), redis_keys=trace.redis_keys)
+            leader.followers.append(Follower(recording, checkpoint))
         return True
 
     def _is_wanted(self, request: IncomingRequest, trace: RequestTrace) -> bool:
@@ -224,6 +228,7 @@ class Recorder:
             orm=trace.orm,
             snapshot=trace.snapshot,
             written_tables=trace.written_tables,
+            redis_keys=trace.redis_keys,
             invariants=tuple(self.invariants),
         )
         features: set[Hashable] = set(trace.relevant_uses)

@@ -12,6 +12,7 @@ from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 from fencepost.web.records import SESSION_TABLES, OrmName, Snapshot
+from fencepost.web.redis_keys import RedisKey
 from fencepost.web.stacks import request_stack
 
 
@@ -31,6 +32,8 @@ class RequestTrace:
         self.obstacle: NotExamined | None = None
         self.earlier_calls: Counter[str] = Counter()
         """What ``Watch.calls`` was when the request began."""
+        self.redis_keys: dict[RedisKey, list[list[object]]] = {}
+        """Each as it was before the request first used it."""
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES

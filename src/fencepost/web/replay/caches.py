@@ -17,11 +17,12 @@ from typing import Any, NoReturn, Protocol
 
 from fencepost.web.instances import instances_of
 from fencepost.web.orms import django_private
+from fencepost.web.redis_keys import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey
-from fencepost.web.replay.redis_clients import CLIENT_PACKAGES, is_client
+from fencepost.web.replay.redis_clients import is_client
 from fencepost.web.stacks import request_stack
 
 # `get_or_set`, Django's `decr` and Flask-Caching's `memoize` are made of these, as they are with a real server.

@@ -9,7 +9,7 @@ from types import BuiltinFunctionType
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.replay.messages import InitialKeys, RedisKey
+from fencepost.web.redis_keys import InitialKeys, RedisKey, commands_for
 
 _TRANSPORT_METHODS = ("_connect", "connect", "disconnect", "can_read", "read_response")
 
@@ -45,7 +45,7 @@ class FakeServers:
             for database in list(server.dbs):
                 client = self._fakeredis.FakeRedis(server=server, db=database)
                 client.connection_pool.connection_class = self._own_connection
-                keys |= {RedisKey(database, name): _commands_for(client, name) for name in client.keys()}  # noqa: SIM118 - not a dict
+                keys |= {RedisKey(database, name): commands_for(client, name) for name in client.keys()}  # noqa: SIM118 - not a dict
         # The application may have loaded scripts at its start. Older releases keep them in a connection.
         for digest, script in getattr(server, "script_cache", {}).items():
             keys[RedisKey(0, b"script " + digest)] = [["SCRIPT", "LOAD", script]]
@@ -58,24 +58,3 @@ def _connection_classes() -> set[type]:
     classes = [each for module in modules for each in vars(module).values() if isinstance(each, type)]
     connections = [each for each in classes if hasattr(each, "send_packed_command")]
     return {base for each in connections for base in each.__mro__ if base.__module__.startswith("fakeredis")}
-
-
-def _commands_for(client: Any, name: bytes) -> list[list[object]]:
-    """Return the commands that create a key. The format of its ``DUMP`` is not that of Redis."""
-    command: list[object]
-    match client.type(name):
-        case b"string":
-            command = ["SET", name, client.get(name)]
-        case b"hash":
-            command = ["HSET", name, *(word for pair in client.hgetall(name).items() for word in pair)]
-        case b"list":
-            command = ["RPUSH", name, *client.lrange(name, 0, -1)]
-        case b"set":
-            command = ["SADD", name, *sorted(client.smembers(name))]
-        case b"zset":
-            members = client.zrange(name, 0, -1, withscores=True)
-            command = ["ZADD", name, *(word for member, score in members for word in (score, member))]
-        case _:  # a replay that needs it responds differently than in its test, and is not examined
-            return []
-    remaining_ms = client.pttl(name)
-    return [command, ["PEXPIRE", name, remaining_ms]] if remaining_ms > 0 else [command]

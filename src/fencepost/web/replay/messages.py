@@ -9,6 +9,7 @@ from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.orms.base import Address
 from fencepost.web.records import HttpResponse, OrmName, Snapshot
+from fencepost.web.redis_keys import InitialKeys
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
@@ -122,15 +123,6 @@ class CacheChange:
     """The last access has changed these entries."""
 
     entries: Mapping[CacheKey, CacheEntry]
-
-
-class RedisKey(NamedTuple):
-    database: int
-    name: bytes
-
-
-InitialKeys = Mapping[RedisKey, Sequence[Sequence[object]]]
-"""The keys that a request has found in its test, each with the commands that create it."""
 
 
 @dataclass(frozen=True)

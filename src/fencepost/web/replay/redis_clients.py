@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from fencepost.base.private import Library
+from fencepost.web.redis_keys import CLIENT_PACKAGES
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.fake_redis import FakeServers
 from fencepost.web.replay.link import Link
@@ -20,8 +21,6 @@ from fencepost.web.replay.messages import RedisPacket
 from fencepost.web.stacks import request_stack
 
 # ruff: noqa: SLF001 - the clients have no public way to replace the transport of an existing connection
-
-CLIENT_PACKAGES = ("redis", "valkey")
 
 _CONNECTION_CLASSES = ("Connection", "SSLConnection", "UnixDomainSocketConnection")
 _FIRST_USES = frozenset({"connect", "disconnect", "send_packed_command"})

@@ -21,6 +21,7 @@ from fencepost.findings.accepted import (
     read_accepted,
 )
 from fencepost.web.findings import Finding
+from fencepost.web.records import without_operation
 from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import former_key_of, key_of
@@ -67,7 +68,7 @@ class Acceptance:
         return self.accepts(finding) and not _names_endpoint_of(entry, finding)
 
     def accepts_endpoint(self, endpoint: str) -> bool:
-        return one_line(endpoint) in self._entries
+        return not self._entries.keys().isdisjoint(_names_of(endpoint))
 
     def stale_entries(self) -> list[PluginEntry]:
         if not (self._scope.is_finished and self._results.is_complete):
@@ -125,8 +126,8 @@ class Acceptance:
         return self._scope.covers(entry.test) and all(map(self._is_fully_examined, entry.endpoints))
 
     def _is_fully_examined(self, name: str) -> bool:
-        endpoint = self._results.endpoints.get(name)
-        return endpoint is not None and endpoint.is_examined and not endpoint.obstacles
+        named = [endpoint for own, endpoint in self._results.endpoints.items() if name in _names_of(own)]
+        return any(each.is_examined for each in named) and not any(each.obstacles for each in named)
 
     def _is_up_to_date(self, finding: Finding, stale: Sequence[PluginEntry]) -> bool:
         """Such an entry stays as it is, so that the file does not change with the order of the tests."""
@@ -157,7 +158,12 @@ def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
 
 
 def _names_endpoint_of(entry: AcceptedFinding, finding: Finding) -> bool:
-    return any(one_line(name) in entry.endpoints for name in finding.endpoints)
+    return any(name in entry.endpoints for endpoint in finding.endpoints for name in _names_of(endpoint))
+
+
+def _names_of(endpoint: str) -> set[str]:
+    """Return those by which an entry may name it. Release 0.6 has left out the operation."""
+    return {one_line(endpoint), one_line(without_operation(endpoint))}
 
 
 def _has_moved(old: PluginEntry, new: AcceptedFinding) -> bool:

@@ -84,6 +84,7 @@ def _diagnostic(diagnostic: Diagnostic) -> dict[str, Any]:
         "kind": diagnostic.kind.value,
         "message": diagnostic.message,
         "location": _location(diagnostic.location),
+        "lines": [{"location": _location(each.location), "label": each.label} for each in diagnostic.excerpts],
         "actors": [one_line(actor) for actor in diagnostic.actors],
         "timeline": [
             {"actor": entry.actor, "text": entry.text, "location": _location(entry.location)}

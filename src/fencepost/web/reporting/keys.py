@@ -6,21 +6,22 @@ from fencepost.base.text import one_line
 from fencepost.findings.accepted import Hazard, Key, place_of
 from fencepost.findings.diagnostics import Location
 from fencepost.web.findings import Finding, Scenario
+from fencepost.web.records import without_operation
 
 
 def key_of(finding: Finding, root: Path) -> Key:
     """The first test to reach the code decides the endpoint, the scenario and the symptom, so a key has none."""
-    return _key(finding, finding.diagnostic.location, finding.subject, root)
+    return _key(finding, finding.diagnostic.location, finding.endpoints[0], finding.subject, root)
 
 
 def former_key_of(finding: Finding, root: Path) -> Key:
     """Return the key that release 0.6 gave to a finding. It is the same for all that write through one helper."""
     if finding.former is None:
         return key_of(finding, root)
-    return _key(finding, finding.former.location, finding.former.subject, root)
+    return _key(finding, finding.former.location, without_operation(finding.endpoints[0]), finding.former.subject, root)
 
 
-def _key(finding: Finding, location: Location | None, subject: str, root: Path) -> Key:
-    place = place_of(location, root) if location else finding.endpoints[0]
+def _key(finding: Finding, location: Location | None, endpoint: str, subject: str, root: Path) -> Key:
+    place = place_of(location, root) if location else endpoint
     hazard = Hazard.CRASH if finding.scenario is Scenario.CRASH else Hazard.RACE
     return Key(one_line(place), one_line(subject), hazard.value)

@@ -68,7 +68,7 @@ def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str
 def advice_on_obstacles(report: Report) -> str:
     if not by_obstacle(report.results.endpoints, Blocked):
         return ""
-    return f"a replay is stopped before it writes a file, uses the network or starts a program; {Blocked.remedy}"
+    return f"a replay is stopped before it writes a real file, uses the network or starts a program; {Blocked.remedy}"
 
 
 def dismissals_of(report: Report) -> EndpointsByReason:

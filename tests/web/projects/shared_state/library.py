@@ -153,6 +153,11 @@ def with_ticket():
     return lend() if fake.transaction(take_ticket, "tickets", value_from_callable=True) else ("no ticket", 409)
 
 
+@app.post("/redis/voucher")
+def with_voucher():
+    return lend() if real.decr("vouchers") >= 0 else ("no voucher", 409)
+
+
 @app.post("/redis/configure")
 def with_configuration():
     real.config_set("maxmemory", 0)
@@ -171,3 +176,9 @@ async def with_async_counter():
     async with fake_async.pipeline() as pipeline:
         count, _ = await pipeline.incr("today").expire("today", 60).execute()
     return lend() if count == 1 else Response(status_code=429)
+
+
+@api.post("/async/voucher")
+async def with_async_voucher():
+    async with redis.asyncio.Redis.from_url(os.environ["LIBRARY_REDIS"]) as client:
+        return lend() if await client.lpop("codes") else Response(status_code=409)

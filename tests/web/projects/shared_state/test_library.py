@@ -5,7 +5,7 @@ from pathlib import Path
 import freezegun
 import pytest
 from fastapi.testclient import TestClient
-from library import Base, Book, api, app, engine, fake, fake_async
+from library import Base, Book, api, app, engine, fake, fake_async, real
 from sqlalchemy.orm import Session
 
 
@@ -41,6 +41,13 @@ def test_the_last_ticket():
     fake.hset("tickets", "left", 1)
     fake.expire("tickets", 10)
     assert app.test_client().post("/redis/watch").text == "lent"
+
+
+def test_the_last_voucher_on_a_real_server():
+    real.set("vouchers", 1)
+    real.rpush("codes", "one")
+    assert app.test_client().post("/redis/voucher").text == "lent"
+    assert TestClient(api).post("/async/voucher").status_code == 200
 
 
 @pytest.mark.parametrize("path", ["/async/lock", "/async/counter"])

@@ -1,0 +1,86 @@
+"""Reads each key of a real Redis server just before a request first uses it, so that its replays find the same.
+
+The server may be the developer's own. So this only reads, only the keys that a command names, and through a connection
+of its own, which is not within the application's transaction.
+"""
+
+import contextlib
+import functools
+import importlib
+import inspect
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from typing import Any
+
+from fencepost.base.patching import patched
+from fencepost.program.resp import data_commands
+from fencepost.web.recording.traces import RequestTrace
+from fencepost.web.redis_keys import CLIENT_PACKAGES, RedisKey, commands_for
+
+MODULES = tuple(f"{package}{kind}.connection" for package in CLIENT_PACKAGES for kind in ("", ".asyncio"))
+TIMEOUT_S = 1
+
+_is_reading = ContextVar("is_reading", default=False)
+
+
+@contextlib.contextmanager
+def hook(current_trace: Callable[[], RequestTrace | None], module: Any) -> Iterator[None]:
+    connections = getattr(module, "AbstractConnection", module.Connection)  # older releases have only the latter
+    send = connections.send_packed_command
+    package = module.__name__.partition(".")[0]
+
+    def note_keys(connection: Any, packet: object) -> None:
+        trace = current_trace()
+        is_real = type(connection) in (module.Connection, module.UnixDomainSocketConnection)
+        # An iterator would be used up.
+        if trace is not None and is_real and isinstance(packet, bytes | list) and not _is_reading.get():
+            _read_keys(package, connection, packet if isinstance(packet, bytes) else b"".join(packet), trace)
+
+    @functools.wraps(send)
+    def recording(connection: Any, command: object, *arguments: Any, **options: Any) -> Any:
+        note_keys(connection, command)
+        return send(connection, command, *arguments, **options)
+
+    @functools.wraps(send)
+    async def recording_async(connection: Any, command: object, *arguments: Any, **options: Any) -> Any:
+        note_keys(connection, command)
+        return await send(connection, command, *arguments, **options)
+
+    with patched(
+        connections, "send_packed_command", recording_async if inspect.iscoroutinefunction(send) else recording
+    ):
+        yield
+
+
+def _read_keys(package: str, connection: Any, packet: bytes, trace: RequestTrace) -> None:
+    """A key that cannot be read is missing in the replays. If that matters, the request is not examined."""
+    token = _is_reading.set(True)
+    try:
+        with contextlib.suppress(Exception), _client_like(package, connection) as client:
+            for command in data_commands(packet):
+                for name in _names_in(client, command):
+                    key = RedisKey(int(connection.db), name)
+                    if key not in trace.redis_keys:
+                        trace.redis_keys[key] = commands_for(client, name)
+    finally:
+        _is_reading.reset(token)
+
+
+def _client_like(package: str, connection: Any) -> Any:
+    """The client connects only when it is used."""
+    if hasattr(connection, "path"):
+        address = {"unix_socket_path": connection.path}
+    else:
+        address = {"host": connection.host, "port": connection.port}
+    credentials = {"username": connection.username, "password": connection.password}
+    client = importlib.import_module(package).Redis(
+        db=connection.db, socket_timeout=TIMEOUT_S, **address, **credentials
+    )
+    client.response_callbacks.pop("COMMAND", None)  # it is meant for the command without arguments
+    return contextlib.closing(client)
+
+
+def _names_in(client: Any, command: list[bytes]) -> list[bytes]:
+    with contextlib.suppress(Exception):  # the server refuses to answer for a command without keys
+        return list(client.execute_command("COMMAND", "GETKEYS", *command))
+    return []
