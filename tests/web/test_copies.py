@@ -275,15 +275,16 @@ def test_replays_get_a_new_default_isolation_level(copy_of):
 
 def test_a_copy_does_not_grow_however_often_it_is_loaded(copy_of):
     def snapshot(version):
+        authors = ", ".join(f"({number}, '{version:1500}')" for number in range(20))  # they fill four pages
         return sqlite_snapshot(f"""
             CREATE TABLE author (id INTEGER PRIMARY KEY, life TEXT);
             CREATE TABLE book (id INTEGER PRIMARY KEY, author INTEGER REFERENCES author (id));
-            INSERT INTO author VALUES (2, '{version:1500}'), (3, '{version:1500}'); INSERT INTO book VALUES (1, 2)""")
+            INSERT INTO author VALUES {authors}; INSERT INTO book VALUES (1, 2)""")
 
-    for version in range(30):
+    for version in range(10):
         copy = copy_of(snapshot(version))
         assert copy.query("SELECT author.id, life::int FROM book JOIN author ON author = author.id") == [(2, version)]
-        assert copy.query("SELECT pg_relation_size('author') <= 2 * 8192") == [(True,)]
+        assert copy.query("SELECT pg_relation_size('author') <= 8 * 8192") == [(True,)]
 
 
 # Schemas

@@ -143,15 +143,19 @@ def test_a_process_is_not_reused_after_what_a_reset_may_miss(bench):
 
 
 def test_a_process_is_not_reused_after_a_statement_that_was_not_analyzed(bench):
-    with bench.database.seed():
-        survivor = psycopg.connect(bench.url, autocommit=True)
-        with psycopg.connect(bench.url, autocommit=True) as stranger:
-            stranger.execute("SET shop.tenant = '1'")
-    with survivor:
-        survivor.execute("SET shop.tenant = '2'")
-    eventually(lambda: not bench.proxy._relays)
+    def set_tenant(connection):
+        with connection:
+            connection.execute("SET shop.tenant = '1'")
+        eventually(lambda: not bench.proxy._relays)
+
+    tenant = "SELECT current_setting('shop.tenant', true)"
     with bench.database.seed() as seed:
-        assert bench.serve(seed, "SELECT current_setting('shop.tenant', true)")[1] == [(None,)]
+        set_tenant(psycopg.connect(bench.url, autocommit=True))  # this is no actor
+        assert bench.serve(seed, tenant)[1] == [(None,)]
+        survivor = psycopg.connect(bench.url, autocommit=True)
+    set_tenant(survivor)
+    with bench.database.seed() as seed:
+        assert bench.serve(seed, tenant)[1] == [(None,)]
 
 
 def test_spares_are_few_and_serve_only_the_same_parameters(bench, db):
