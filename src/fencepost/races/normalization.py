@@ -2,8 +2,9 @@
 
 import hashlib
 import re
+import weakref
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple
@@ -19,6 +20,9 @@ from fencepost.storage.sql.dialects import SQLITE
 
 LINKS_FOLLOWED = 3
 """The name of an identifier depends on the rows that are up to this many references away."""
+
+REMEMBERED_STATES = 16
+"""Judging one outcome asks many times for its state, and for those of the serial orders."""
 
 NAMED = re.compile(r"<new:[^>]+>")
 """Finds the identifiers in a masked text."""
@@ -58,6 +62,8 @@ class Normalizer:
         self._orderings = Orderings()
         self._lessons: list[tuple[Observation, Observation]] = []
         self._opaque: set[Place] = set()
+        self._states: dict[Hashable, tuple[weakref.ref[Observation], State]] = {}
+        """The latest ones since anything was learned. The reference shows whether an ``id`` has been reused."""
         self.measured: set[Place] = set()
         """The columns in which a masked text must also have the length and the separators of a serial order."""
 
@@ -100,12 +106,25 @@ class Normalizer:
 
         if self.measured:
             self._volatility.learn_measures(self._all_samples(one, other), self._all_samples(other, one))
+        self._states.clear()  # all learning ends here
         if agree(names_identifiers=False) and not agree(names_identifiers=True):
             self._volatility.are_tokens_unique = False
+            self._states.clear()
         return agree(names_identifiers=True)
 
     def state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool = True) -> State:
-        """Return the state with the results of just these actors."""
+        """Return the state with the results of just these actors. The caller must not change it."""
+        key = (id(observation), frozenset(actors), names_identifiers, frozenset(self.measured))
+        known = self._states.get(key)
+        if known and known[0]() is observation:
+            return known[1]
+        if len(self._states) >= REMEMBERED_STATES:
+            self._states.clear()
+        state = self._new_state(observation, actors, names_identifiers=names_identifiers)
+        self._states[key] = (weakref.ref(observation), state)
+        return state
+
+    def _new_state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool) -> State:
         if self._rowids:
             observation = self._rowids.marked(observation)
         names = self._names(observation) if names_identifiers else {}

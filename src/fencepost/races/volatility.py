@@ -25,8 +25,9 @@ ROUNDING_BIAS = 1 / 8
 ROWID_MARK = "\0"
 """Encloses an id that is not recognized by its value."""
 
-_ID = re.compile(rf"(?<![0-9a-f.])(?P<number>7\d{{8}})(?![0-9a-f])|{ROWID_MARK}\d+/-?\d+{ROWID_MARK}")
-_DIGITS = re.compile(r"\d{9,}")
+# These two run over every value. Each alternative begins with a single character, which makes a search much faster.
+_ID = re.compile(rf"7(?<![0-9a-f.]7)\d{{8}}(?![0-9a-f])|{ROWID_MARK}\d+/-?\d+{ROWID_MARK}")
+_DIGITS = re.compile(r"\d\d{8,}")
 _DIGITS_OF_ID = 9
 _UUID = re.compile(UUID)
 _TIMESTAMP = re.compile(TIMESTAMP)
@@ -146,7 +147,7 @@ class Volatility:
         """Any number in the range is an id if it stands apart. Within a word or a number, it must have been drawn."""
 
         def replace(match: re.Match[str]) -> str:
-            is_id = match["number"] is None or int(match["number"]) in self._generated_ids
+            is_id = match[0].startswith(ROWID_MARK) or int(match[0]) in self._generated_ids
             return name(match[0]) if is_id else match[0]
 
         text = _ID.sub(replace, text)

@@ -26,7 +26,7 @@ from fencepost.web.examination.processes import start_module
 from fencepost.web.jobs import Abandon, Advance, Await, Claim, Collect, Job, JobState
 from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.options import Options
-from fencepost.web.replay.checkpoint import NICENESS
+from fencepost.web.replay.limits import NICENESS
 from fencepost.web.results import Results
 
 EXAMINER_DIED = "was being examined by a process that has died"

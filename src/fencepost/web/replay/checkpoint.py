@@ -17,11 +17,9 @@ from fencepost.web.frameworks.base import IncomingRequest
 from fencepost.web.obstacles import Aborted
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions
 from fencepost.web.replay.invariants import Invariants
-from fencepost.web.replay.limits import limit_resources, tether
+from fencepost.web.replay.limits import NICENESS, limit_resources, tether
 from fencepost.web.replay.server import ForkServer
 
-NICENESS = 5
-"""The tests go first, since some of them measure time."""
 DETACH_TIMEOUT_S = 10.0
 """A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held."""
 

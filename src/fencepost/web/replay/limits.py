@@ -11,6 +11,8 @@ from fencepost.program.host import IS_LINUX
 from fencepost.web.channel import Channel
 from fencepost.web.replay.kernel import read_proc
 
+NICENESS = 5
+"""The tests go first, since some of them measure time."""
 MAX_GROWTH_BYTES = 2 * 2**30
 """How much memory a fork may allocate."""
 MAX_FILE_BYTES = 2**30

@@ -54,6 +54,9 @@ from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
 
+MIGRATION_GC_THRESHOLD = 50_000
+"""With the default, collections would keep going over the heap of the test process, and copy its pages."""
+
 _REDIRECTIONS: dict[OrmName, type[Redirection]] = {
     OrmName.DJANGO: DjangoRedirection,
     OrmName.SQLALCHEMY: SqlAlchemyRedirection,
@@ -141,6 +144,7 @@ class ForkServer:
             self._redirect(setup, lambda _stack: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot, message.migration_failure)
 
+        gc.set_threshold(MIGRATION_GC_THRESHOLD)
         gc.enable()  # migrations leave a lot of garbage
         return _attempt("has tables that cannot be created in PostgreSQL", create, message.setup)
 
