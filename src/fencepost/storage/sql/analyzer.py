@@ -59,6 +59,11 @@ class Analyzer:
             return effects
         return replace(effects, is_opaque=True)
 
+    def learn_from(self, earlier: "Analyzer") -> None:
+        """Take over which columns an analyzer of the same schema has seen to change."""
+        self._schema.reassigned |= earlier._schema.reassigned  # noqa: SLF001 - the same class
+        self._cached_effects.cache_clear()
+
     def distrust_catalog(self) -> None:
         """Treat all queries as opaque. Call this after a statement that ``changes_schema``."""
         self._is_catalog_current = False

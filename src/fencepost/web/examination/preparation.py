@@ -2,8 +2,10 @@
 
 import contextlib
 from collections.abc import Collection, Iterator, Mapping
+from typing import cast
 
 from fencepost.base.text import listed
+from fencepost.storage.postgres.backend import PostgresBackend
 from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
@@ -25,7 +27,9 @@ def testbed_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declar
 def resuming(copy: Copy, testbed: Testbed) -> Iterator[None]:
     """Go on with a testbed whose context has ended, although the copy has had other rows since."""
     copy.load(testbed.rows)
-    with copy.database.seed() as testbed.seed:
+    with copy.database.seed() as seed:
+        seed.backend.learn_from(cast("PostgresBackend", testbed.seed.backend))
+        testbed.seed = seed
         yield
 
 
