@@ -39,7 +39,10 @@ class Rule(Enum):
     REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
     ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
     NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
-    LOOKUP = Rank.NOTE, "a GET only repeats a call or fills a cache differently, or is served as usual after a crash"
+    LOOKUP = (
+        Rank.NOTE,
+        "a GET only repeats a call or a row, fills a cache differently, or is served despite a crash",
+    )
 
     DECLARED = Rank.DISMISSED, "only what fencepost_logs or fencepost_statistics declares is incorrect"
     CLEAN_REFUSAL = Rank.DISMISSED, "a request is refused because of the other one, and leaves nothing behind"
