@@ -35,6 +35,11 @@ class Outcome:
         return found
 
     @property
+    def summary(self) -> str:
+        """The output without the headlines that have preceded it."""
+        return self.output.partition("= fencepost =")[2]
+
+    @property
     def examined(self) -> set[str]:
         return {name for name, endpoint in self.report["endpoints"].items() if endpoint["examined_requests"]}
 

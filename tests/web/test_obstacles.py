@@ -78,5 +78,5 @@ def test_replays_that_do_less_than_their_tests(project):
     assert outcome.obstacles("POST /take_or_visit") == outcome.obstacles("POST /take_and_visit") == unwritten
 
     (obstacle,) = outcome.obstacles("POST /sell")
-    assert "repairs.txt" in obstacle
+    assert obstacle.startswith("starts the program /bin/true")
     assert outcome.symptoms() == {"POST /sell": {"accepted-twice"}}

@@ -36,7 +36,7 @@ def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     assert found.pop("test_last_item") == ""
     expected = {
         "test_crash": "RaceFound: error[failed-recovery]: the outcome is incorrect if the server crashes",
-        "test_replay_gives_up": "Inconclusive: POST /restock writes",
+        "test_replay_gives_up": "Inconclusive: POST /restock starts",
         "test_other_status": f"Inconclusive: POST /buy responds 200 in {BUYING}, not 201",
         "test_refused_request": f"is not among the writing requests of {BUYING}: POST /buy (ordinal=2)",
         "test_original_fails": "ValueError: the original is broken",

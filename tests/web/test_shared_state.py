@@ -26,7 +26,7 @@ def server(tmp_path, monkeypatch):
 def test_only_the_wrong_locks_are_reported(project, server):
     library = project("shared_state")
     outcome = library.run()
-    assert "14 passed" in outcome.output
+    assert "15 passed" in outcome.output
     assert outcome.symptoms() == {
         "POST /redis/get-then-set": {"lost-update"},
         "POST /redis/no-timeout": {"broken-from-then-on"},

@@ -34,7 +34,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
     ]
     assert "if two users send POST /wrong/seat" in outcome.output
-    assert "POST /wrong/seat is sent twice" not in outcome.output
+    assert "POST /wrong/seat is sent twice" not in outcome.summary
     assert "with market_product.stock set to 2, so that there is enough for only one request" in outcome.output
     for name in ("checkout", "redeem", "seat"):
         assert "two_users" in scenarios(outcome, f"POST /right/{name}")

@@ -281,8 +281,7 @@ def test_a_failed_write_leaves_the_old_file(monkeypatch):
 
 
 def test_an_entry_without_the_operation_still_accepts_its_endpoint():
-    old = report_of(results_of(endpoints={"POST /graphql": blocked(UnsupportedStack("uses MySQL"))}))
-    entries = old.acceptance.updated_entries(with_notes=False)
+    entries = [AcceptedEndpoint(endpoint="POST /graphql", test=TEST)]
     now = results_of(endpoints={"POST /graphql (pay)": blocked(UnsupportedStack("uses MySQL"))})
     assert (report_of(now).status.exit_status, report_of(now, entries).status.exit_status) == (2, 0)
     assert report_of(now, entries).acceptance.stale_entries() == []

@@ -13,8 +13,8 @@ from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.records import TableRows
 
 
-def first_use_rows(once: RequestRun, part: ActorPart) -> dict[str, TableRows]:
-    """Return the rows that may be such singletons. They are if the request does the same when they exist."""
+def first_use_guesses(once: RequestRun, part: ActorPart) -> list[dict[str, TableRows]]:
+    """Return sets of rows that may be such singletons. They are if the request does the same when they exist."""
     seed = once.testbed.seed
     found = {}
     for name in once.observation.changed_tables:
@@ -26,7 +26,9 @@ def first_use_rows(once: RequestRun, part: ActorPart) -> dict[str, TableRows]:
     if len(found) > 1:  # one may be what the request is for, such as the first item of a list that it counts
         counts = inserted_tables(once.testbed.run(part, part).changes)
         found = {name: rows for name, rows in found.items() if counts[name] <= 1}
-    return found if {change.table for change in once.changes} - found.keys() else {}
+    guesses = [found, *({name: found[name] for name in found.keys() - {wrong}} for wrong in sorted(found))]
+    changed = {change.table for change in once.changes}
+    return [guess for guess in guesses if guess and changed - guess.keys()]
 
 
 def does_the_same(once: RequestRun, with_rows: RequestRun, rows: Mapping[str, TableRows]) -> bool:

@@ -8,7 +8,7 @@ from fencepost.base.text import listed
 from fencepost.storage.postgres.backend import PostgresBackend
 from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
-from fencepost.web.examination.first_use import does_the_same, first_use_rows
+from fencepost.web.examination.first_use import does_the_same, first_use_guesses
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.options import Declarations
@@ -41,17 +41,18 @@ def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> It
         once = testbed.run(part)
         if obstacle := obstacle_of(once, part):
             raise wrong_types_of(once, copy) or obstacle
-        singletons = first_use_rows(once, part)
-        if not singletons:
+        guesses = first_use_guesses(once, part)
+        if not guesses:
             yield testbed, once
             return
-    with testbed_with(copy, {**rows, **singletons}, declarations) as testbed:
-        with_singletons = None
-        with contextlib.suppress(NotExamined):  # the rows are only a guess, and may lead the request elsewhere
-            with_singletons = testbed.run(part)
-        if with_singletons and does_the_same(once, with_singletons, singletons):
-            yield testbed, with_singletons
-            return
+    for singletons in guesses:
+        with testbed_with(copy, {**rows, **singletons}, declarations) as testbed:
+            with_singletons = None
+            with contextlib.suppress(NotExamined):  # the rows may lead the request elsewhere
+                with_singletons = testbed.run(part)
+            if with_singletons and does_the_same(once, with_singletons, singletons):
+                yield testbed, with_singletons
+                return
     with testbed_with(copy, rows, declarations) as testbed:
         yield testbed, testbed.run(part)
 

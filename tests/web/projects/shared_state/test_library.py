@@ -45,8 +45,11 @@ def test_the_last_ticket():
 
 def test_the_last_voucher_on_a_real_server():
     real.set("vouchers", 1)
-    real.rpush("codes", "one")
     assert app.test_client().post("/redis/voucher").text == "lent"
+
+
+def test_the_last_code_on_a_real_server():
+    real.rpush("codes", "one")
     assert TestClient(api).post("/async/voucher").status_code == 200
 
 

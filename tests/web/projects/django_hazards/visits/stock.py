@@ -1,6 +1,6 @@
 """The first two views find their item only in SQLite, whose LIKE ignores case."""
 
-from pathlib import Path
+import subprocess
 
 from django.core.cache import cache
 from django.db.models import F
@@ -31,9 +31,9 @@ def take_and_visit(request: HttpRequest) -> HttpResponse:
 
 
 def sell(request: HttpRequest) -> HttpResponse:
-    """Only the retry after a crash writes the file."""
+    """Only the retry after a crash starts the program."""
     if Item.objects.get().sold > Visit.objects.count() and not cache.get("is_selling"):
-        Path("repairs.txt").touch()
+        subprocess.run(["/bin/true"], check=True)
     cache.set("is_selling", True, timeout=60)
     if not take("pen"):
         return HttpResponse(status=409)

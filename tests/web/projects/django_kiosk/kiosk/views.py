@@ -1,4 +1,4 @@
-import os
+import subprocess
 
 from django.contrib.auth.decorators import login_required
 from django.db.models import F
@@ -24,7 +24,7 @@ def buy(request):
 def restock(request):
     stock = Product.objects.get().stock
     if not Product.objects.filter(stock=stock).update(stock=stock + 1):
-        os.mkdir("conflicts")  # only in a race
+        subprocess.run(["/bin/true"], check=True)  # only in a race
     return HttpResponse()
 
 

@@ -2,7 +2,7 @@
 
 import datetime as dt
 import secrets
-from pathlib import Path
+import subprocess
 
 from django.core.cache import cache
 from django.db import transaction
@@ -145,11 +145,11 @@ def harmful_refund(request):
 
 
 def harmful_pay_and_alert(request):
-    """Only a late crash, and only some schedules, reach the file that a replay must not write."""
+    """Only a late crash, and only some schedules, reach the program that a replay must not start."""
     if Invoice.objects.get().is_paid:
         return HttpResponse(status=409)
     if Slide.objects.exists():
-        Path("alert").touch()
+        subprocess.run(["/bin/true", "alert"], check=True)
     Member.objects.update(balance=F("balance") - 10)
     Slide.objects.create(position=0)
     Invoice.objects.update(is_paid=True)
