@@ -103,13 +103,13 @@ class HookedEntry:
 class CompleteScan:
     """The result of ``os.scandir``, with the directory read at once rather than during the iteration."""
 
-    def __init__(self, entries: Iterable[os.DirEntry[Any]], directory_descriptor: int | None) -> None:
-        self._entries = iter([HookedEntry(entry, directory_descriptor) for entry in entries])
+    def __init__(self, entries: Iterable[os.PathLike[Any]]) -> None:
+        self._entries = iter(list(entries))
 
     def __iter__(self) -> Self:
         return self
 
-    def __next__(self) -> HookedEntry:
+    def __next__(self) -> os.PathLike[Any]:
         return next(self._entries)
 
     def __enter__(self) -> Self:

@@ -24,7 +24,7 @@ from fencepost.program.file_calls import (
     lock_file_call,
     os_file_call,
 )
-from fencepost.program.file_objects import CompleteScan, FileHook, HookedFile, buffered_file, flags_of_mode
+from fencepost.program.file_objects import CompleteScan, FileHook, HookedEntry, HookedFile, buffered_file, flags_of_mode
 
 # A reference in a class, a closure or a default argument bypasses the replacements, but not these audit events.
 AUDITED_FILE_LOCKS = {"fcntl.flock": FileVerb.FLOCK, "fcntl.lockf": FileVerb.LOCKF}
@@ -166,8 +166,9 @@ class FilePatch:
 
     def _scan(self, scandir: Callable[..., Any], /, path: Any = None) -> Any:
         def scan() -> CompleteScan:
+            descriptor = path if isinstance(path, int) else None
             with scandir(path) as entries:
-                return CompleteScan(entries, path if isinstance(path, int) else None)
+                return CompleteScan(HookedEntry(entry, descriptor) for entry in entries)
 
         call = os_file_call("scandir", (path,), {}, scan)
         return self._execute(call) if call is not None and self._is_intercepted(call) else scandir(path)

@@ -7,6 +7,7 @@ from fencepost.schedules.executions import Execution
 from fencepost.schedules.strategies import Chooser
 
 MAX_REMEMBERED = 128
+"""Bounds the memory of a search with a large budget. A schedule that was forgotten just runs again."""
 
 
 class Recall:

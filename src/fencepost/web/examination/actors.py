@@ -197,7 +197,8 @@ class Relay:
                 return self._use_redis(message)
             case Sleeping():
                 actor.note_sleep()
-                self._polls += had_tried_in_vain
+                if had_tried_in_vain:
+                    self._polls += 1
                 return had_tried_in_vain
             case _:
                 assert_never(message)

@@ -7,7 +7,7 @@ from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.crashes import HarmfulCrash
-from fencepost.web.examination.places import Step, Window
+from fencepost.web.examination.places import ReadWindow, Step
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.harm import THE_CACHE, Harm
@@ -31,7 +31,7 @@ _WRITES_BACK = "save only the columns that the request changes; it now also writ
 _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
 
 
-def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Window | None, orm: OrmName) -> str:
+def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow | None, orm: OrmName) -> str:
     harm = race.harm
     has_transaction = False
     if harm.symptom is Symptom.DUPLICATE_ROWS and looks_up(race.baseline.alone[0], harm.subject):
@@ -66,7 +66,7 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
     return f"store a time with the flag, and let it expire; or {advice}" if harm.is_stuck else advice
 
 
-def _advice_on_locks(window: Window) -> str:
+def _advice_on_locks(window: ReadWindow) -> str:
     """Say why the locks that the request takes up to its write do not protect the read, if it takes any."""
     read, act = window.read, window.act
     locks = [each for each in window.alone.statements if each.began < act.index and _is_lock(each)]
@@ -96,7 +96,7 @@ def _is_held(lock: Statement, time: int) -> bool:
     return lock.effects.keeps_advisory_locks or lock.committed >= time
 
 
-def _only_writes_back(harm: Harm, window: Window) -> bool:
+def _only_writes_back(harm: Harm, window: ReadWindow) -> bool:
     """Return whether the request overwrites only cells that it does not change when it runs by itself."""
     own = {change.cell for change in window.alone.changes}
     lost = [change for change in harm.missing if change.table == harm.subject and change.verb is ChangeType.UPDATE]

@@ -27,6 +27,7 @@ from fencepost.web.options import Options
 from fencepost.web.results import Results
 
 MAX_JOBS = 64
+"""Each open job has up to four processes, and a socket to each. This stays well below the usual limits on those."""
 MAX_MEMORY_BYTES = 4 * 2**30
 """For the checkpoints of the open jobs. Two jobs for each examiner are allowed in any case."""
 
@@ -50,7 +51,8 @@ class OpenJob:
     @property
     def urgency(self) -> tuple[int, bool, int]:
         """The lowest goes first. A pair has only one stage, which comes after the first of each request."""
-        return self.stages + self.job.is_pair, self.job.is_of_fixture, self.number
+        turn = 1 if self.job.is_pair else self.stages
+        return turn, self.job.is_of_fixture, self.number
 
     def close_checkpoints(self) -> None:
         for checkpoint in self.checkpoints:

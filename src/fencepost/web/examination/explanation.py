@@ -18,7 +18,7 @@ from fencepost.web.examination.changes import ChangeType, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.places import (
     Place,
-    Window,
+    ReadWindow,
     find_window,
     first_write,
     place_of_crash,
@@ -75,7 +75,7 @@ _EFFECT_KINDS = {
 
 
 def conclude_race(
-    run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None, window: Window | None = None
+    run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None, window: ReadWindow | None = None
 ) -> Conclusion:
     """A request may race on many tables. Explain only what has happened to those that bear on the harm."""
     relevant: set[str] = set()

@@ -58,7 +58,7 @@ class Step:
 
 
 @dataclass(frozen=True)
-class Window:
+class ReadWindow:
     """A request has read something, and not yet acted on it."""
 
     actor: int
@@ -68,14 +68,14 @@ class Window:
     place: Place
 
 
-def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> Window | None:
+def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> ReadWindow | None:
     """Return the window that begins with the stale read, or None if no read of a table precedes the harm."""
     actors = (0,) if scenario is Scenario.DOUBLE_SUBMIT else (0, 1)
     stretches = [each for actor in actors for each in _stretches(race, actor)[:MAX_STRETCHES]]
     windows = [window for stretch in stretches for window in stretch]
     testbed = race.run.testbed
 
-    def does_harm(window: Window) -> bool:
+    def does_harm(window: ReadWindow) -> bool:
         schedule = (window.actor,) * (window.read.ended + 1) + (1 - window.actor,)
         judgment = judge_race(testbed.run(*parts, schedule=schedule), race.baseline, scenario)
         if not isinstance(judgment, Harm) or judgment.subject != race.harm.subject:
@@ -92,7 +92,7 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
     return next(iter(of_subject or windows), None)
 
 
-def place_of_race(race: HarmfulRace, window: Window | None) -> Place:
+def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
     if window is not None:
         return window.place
     return _place_of_one_step(race.harm, [*race.baseline.alone, *race.baseline.serial, race.run])
@@ -178,12 +178,12 @@ def _writes(run: RequestRun) -> list[Statement]:
     return [each for each in run.statements if each.has_changed_rows and each.effects.written_tables - SESSION_TABLES]
 
 
-def _stretches(race: HarmfulRace, actor: int) -> list[list[Window]]:
+def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
     """Return the windows of a request in their order, in a new list after each write to a table that they have read.
 
     Within such a stretch, whatever harm the other request does after one read, it also does after the later ones.
     """
-    stretches: list[list[Window]] = []
+    stretches: list[list[ReadWindow]] = []
     writes = _writes(race.baseline.alone[actor])
     for window in _windows(race, actor):
         stretch = stretches[-1] if stretches else []
@@ -202,7 +202,7 @@ def _stretches(race: HarmfulRace, actor: int) -> list[list[Window]]:
     return stretches
 
 
-def _windows(race: HarmfulRace, actor: int) -> Iterator[Window]:
+def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
     """Yield one for each read of something that the other request writes, if a step of the subject follows it."""
     harm, alone = race.harm, race.baseline.alone[actor]
     theirs = {region for each in _writes(race.baseline.alone[1 - actor]) for region in each.effects.writes}
@@ -220,7 +220,7 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[Window]:
         act = later[0]
         labels = (f"reads {_chief(tables, harm)}", _deed(act, harm))
         lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
-        yield Window(actor, alone, read, act, _place(lines, labels))
+        yield ReadWindow(actor, alone, read, act, _place(lines, labels))
 
 
 def _deed(step: Step, harm: Harm) -> str:

@@ -39,7 +39,7 @@ class HarmfulRace:
 
 
 class _BudgetUsed(Exception):
-    """Ends a search. That cannot count by itself, since it does not know which schedules are only recalled."""
+    """Stops a search from outside. Its own count would include the recalled schedules, which cost nothing."""
 
 
 class RequestRace:
@@ -113,7 +113,9 @@ class RequestRace:
 
     @contextlib.contextmanager
     def _executing(self) -> Iterator[None]:
-        with self.testbed.executor(self._parts, independence=self._independence) as self._executor:
+        """Each stage needs a new executor, since the testbed gets a new seed when the examination resumes."""
+        with self.testbed.executor(self._parts, independence=self._independence) as executor:
+            self._executor = executor
             yield
 
     def _observe_serially(self, order: Order) -> Observation:
@@ -121,7 +123,7 @@ class RequestRace:
 
     @property
     def _serial_executions(self) -> list[Execution]:
-        """A mirror image has not run."""
+        """Those that have really run. For two equal requests, the second order is only a mirror image of the first."""
         serial = self.baseline.serial[:1] if self._is_symmetric else self.baseline.serial
         return [run.execution for run in serial]
 

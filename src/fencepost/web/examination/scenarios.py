@@ -59,14 +59,13 @@ class Examination:
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
             race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-            self._note_invariants(part, testbed)
             self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
         result.examined_requests += 1
         yield
 
         with resuming(self._copy, testbed):
             if not race.is_finished:
-                result.explorations.pop()  # that of the first stage
+                result.explorations.pop()  # that of the first stage, which the next one includes
                 self._report(self._explore(race, part), race.scenario, participants)
             self._crash(testbed, part, once, race.baseline.serial[0])
 
@@ -113,7 +112,9 @@ class Examination:
         self._results.checked_invariants.update(set(recording.invariants) - testbed.excused.keys())
         for name, complaint in testbed.excused.items():
             secrets = Secrets.of(testbed.seed, [])
-            self._results.excused_invariants[name] = secrets.conceal(f"in {recording.test}, it {complaint}")
+            rows = "with rows that were changed for a race, " if testbed.contended else ""
+            example = secrets.conceal(f"in {recording.test}, {rows}it {complaint}")
+            self._results.excused_invariants.setdefault(name, example)
 
     @contextlib.contextmanager
     def _noting_obstacle(self, part: ActorPart) -> Iterator[None]:
@@ -144,7 +145,9 @@ class Examination:
     def _race(
         self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario
     ) -> RequestRace:
-        return RequestRace(testbed, parts, alone, scenario, self._options.budget, self._followers)
+        race = RequestRace(testbed, parts, alone, scenario, self._options.budget, self._followers)
+        self._note_invariants(parts[0], testbed)
+        return race
 
     def _explore(self, race: RequestRace, part: ActorPart, limit: int | None = None) -> list[HarmfulRace]:
         found = race.explore(limit)

@@ -96,7 +96,9 @@ class _Parser:
             self._skip_group("(")
 
     def _skip_group(self, opening: str) -> None:
-        depth = int(self._accept(opening))
+        if not self._accept(opening):
+            return
+        depth = 1
         while depth:
             token = self._take()
             if token == opening:

@@ -9,6 +9,7 @@ from fencepost.web.records import RecordedRequest
 from fencepost.web.replay.checkpoint import Checkpoint
 
 MAX_FOLLOWERS = 2
+"""For one request. Each is a process, and costs a few runs for each note."""
 
 
 class Follower(NamedTuple):

@@ -20,6 +20,7 @@ from fencepost.web.results import Results
 from fencepost.web.settings import ineffective_settings
 
 SILENT_WAIT_S = 60
+"""Any value will do, since the question is repeated until there is room."""
 
 
 class RecordingHooks:

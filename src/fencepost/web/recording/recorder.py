@@ -49,7 +49,7 @@ class Recorder:
         """The node id of the test that is running."""
         self.is_in_fixture = False
         self.invariants: Invariants = {}
-        """Those of that test."""
+        """Those that apply to the test that is running."""
         self._seen: set[Hashable] = set()
         """The features of the earlier tests. A request that has no others is unlikely to be examined."""
         self._pid = getpid()
@@ -144,7 +144,8 @@ class Recorder:
             self._active.remove(trace)
             try:
                 is_kept = self._keep(request, trace, checkpoint)
-                is_kept |= checkpoint is not None and self._keep_as_follower(request, trace, checkpoint)
+                if checkpoint is not None and self._keep_as_follower(request, trace, checkpoint):
+                    is_kept = True
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
             finally:

@@ -8,8 +8,10 @@ import contextlib
 import functools
 import importlib
 import inspect
+from asyncio import StreamWriter
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
+from socket import SocketType
 from typing import Any
 
 from fencepost.base.patching import patched
@@ -19,6 +21,7 @@ from fencepost.web.redis_keys import CLIENT_PACKAGES, RedisKey, commands_for
 
 MODULES = tuple(f"{package}{kind}.connection" for package in CLIENT_PACKAGES for kind in ("", ".asyncio"))
 TIMEOUT_S = 1
+"""The test waits while a key is read."""
 
 _is_reading = ContextVar("is_reading", default=False)
 
@@ -31,7 +34,8 @@ def hook(current_trace: Callable[[], RequestTrace | None], module: Any) -> Itera
 
     def note_keys(connection: Any, packet: object) -> None:
         trace = current_trace()
-        is_real = type(connection) in (module.Connection, module.UnixDomainSocketConnection)
+        is_plain = type(connection) in (module.Connection, module.UnixDomainSocketConnection)  # no fake, and no TLS
+        is_real = is_plain and _is_connected(connection)
         # An iterator would be used up.
         if trace is not None and is_real and isinstance(packet, bytes | list) and not _is_reading.get():
             _read_keys(package, connection, packet if isinstance(packet, bytes) else b"".join(packet), trace)
@@ -50,6 +54,15 @@ def hook(current_trace: Callable[[], RequestTrace | None], module: Any) -> Itera
         connections, "send_packed_command", recording_async if inspect.iscoroutinefunction(send) else recording
     ):
         yield
+
+
+def _is_connected(connection: Any) -> bool:
+    """A test may have replaced the transport. Its settings may then name a server that nobody must contact.
+
+    No public attribute has the transport. If these two are renamed, no key is read.
+    """
+    transport = getattr(connection, "_sock", None) or getattr(connection, "_writer", None)
+    return issubclass(type(transport), SocketType | StreamWriter)  # a mock can fool `isinstance`
 
 
 def _read_keys(package: str, connection: Any, packet: bytes, trace: RequestTrace) -> None:

@@ -12,11 +12,12 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from types import FunctionType
-from typing import Any, NamedTuple, Self
+from typing import Any, NamedTuple
 
 from fencepost.base.patching import like_builtin
 from fencepost.program.attributes import patched_everywhere
 from fencepost.program.file_calls import LOCK_IS_HELD, lock_file_call
+from fencepost.program.file_objects import CompleteScan
 from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.web.replay.files.overlay import Overlay, Use
@@ -202,7 +203,7 @@ class FilePatches:
     def _scan(self, path: Any = None) -> Any:
         directory = os.curdir if path is None else path
         names = self._names_in(directory)
-        return posix.scandir(path) if names is None else _Scan([_Entry(directory, name) for name in names])
+        return posix.scandir(path) if names is None else CompleteScan([_Entry(directory, name) for name in names])
 
     def _names_in(self, directory: Any) -> list[Any] | None:
         path = self._resolve(directory)
@@ -263,28 +264,6 @@ class _Entry:
             return stat.S_IFMT(self.stat(follow_symlinks=follows).st_mode) == file_type
         except FileNotFoundError:
             return False
-
-
-class _Scan:
-    """Stands for the result of ``os.scandir``."""
-
-    def __init__(self, entries: list[_Entry]) -> None:
-        self._entries = iter(entries)
-
-    def __iter__(self) -> Self:
-        return self
-
-    def __next__(self) -> _Entry:
-        return next(self._entries)
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
-        self._entries = iter(())
 
 
 def _replace_kept_functions(module: Any, replacements: Mapping[Any, Any]) -> None:
