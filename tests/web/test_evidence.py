@@ -100,5 +100,6 @@ def test_an_invariant_of_sqlalchemy_takes_a_session_or_makes_its_own(project):
     (bank.directory / "conftest.py").write_text(SQLALCHEMY_INVARIANTS)
     outcome = bank.run("-k", "fastapi and right or flask and wrong")
     assert outcome.report["invariants"] == ["a_given_session", "an_async_session", "its_own_session"]
-    assert "only where it holds" not in outcome.output
+    assert outcome.output.count("only where it holds") == 3
+    assert outcome.output.count("with rows that were changed for a race, it returned False") == 3  # a lower balance
     assert outcome.symptoms() == {"POST /flask/wrong": {"broken-invariant"}}

@@ -21,7 +21,7 @@ def test_harm_is_told_from_noise(project):
         "POST /harmful/export": {"broken-from-then-on"},
         "POST /harmful/number": {"not-serializable"},
         "POST /harmful/pay": {"applied-twice"},
-        "POST /harmful/pay_and_alert": {"applied-twice"},
+        "POST /harmful/pay_and_alert": {"accepted-twice", "applied-twice"},
         "POST /harmful/pay_with_receipt": {"applied-twice", "half-done"},
         "POST /harmful/refund": {"applied-twice"},
         "POST /harmful/sign_in": {"accepted-twice"},

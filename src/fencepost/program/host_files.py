@@ -23,6 +23,9 @@ DARWIN_MAX_PATH_BYTES = 1024
 real_fcntl: Callable[..., Any] = functools.partial(fcntl.fcntl)
 """pyfakefs and the file patch replace the function in every module, but do not look into a ``partial``."""
 
+KERNEL_DIRECTORIES = ("/proc/", "/sys/", "/dev/fd/")
+"""Their files are views of the running system, so a copy of one means nothing."""
+
 
 def open_descriptors() -> list[int]:
     """Return the file descriptors of this process. One of them was only open for this listing."""

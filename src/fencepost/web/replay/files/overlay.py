@@ -8,12 +8,10 @@ import tempfile
 from enum import Enum, auto
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY
-from fencepost.program.host_files import path_of_descriptor
+from fencepost.program.host_files import KERNEL_DIRECTORIES, path_of_descriptor
 from fencepost.web.replay.files.layers import ROOT, Changes, Originals, status_of
 
 MAX_LINKS = 40  # as in Linux
-
-_KERNEL_DIRECTORIES = ("/proc/", "/sys/", "/dev/fd/")
 
 
 class Use(Enum):
@@ -96,7 +94,7 @@ class Overlay:
         return path
 
     def _is_exempt(self, path: str) -> bool:
-        prefixes = (f"{self._scratch}/", STANDARD_LIBRARY, *_KERNEL_DIRECTORIES)
+        prefixes = (f"{self._scratch}/", STANDARD_LIBRARY, *KERNEL_DIRECTORIES)
         return f"{path}/".startswith(prefixes) or INSTALLED_PACKAGES in path
 
     def _without_links(self, path: str, *, follows: bool) -> str | None:

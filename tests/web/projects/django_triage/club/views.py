@@ -149,7 +149,7 @@ def harmful_pay_and_alert(request):
     if Invoice.objects.get().is_paid:
         return HttpResponse(status=409)
     if Slide.objects.exists():
-        subprocess.run(["/bin/true", "alert"], check=True)
+        subprocess.run(["/bin/alert"], check=True)
     Member.objects.update(balance=F("balance") - 10)
     Slide.objects.create(position=0)
     Invoice.objects.update(is_paid=True)
