@@ -27,19 +27,26 @@ ORDER_HELP = (
 
 
 class Calibration:
-    def __init__(self, executor: Executor) -> None:
+    def __init__(self, executor: Executor, first: Observation | None = None) -> None:
+        """``first`` is a run of all actors in their order, if the caller has one already."""
         self._executor = executor
-        self._first = executor.observe_serially(executor.actors)
+        self._first = first or executor.observe_serially(executor.actors)
         self._has_diverged = False
         self.pairs: dict[Order, tuple[Observation, Observation]] = {}
         """For each serial order, two executions with the same steps. The invariant was checked after the first one."""
 
-    def run(self, *, symmetric: bool = False) -> None:
-        """If two actors are ``symmetric``, one order stands for the other."""
+    def run(self, *, symmetric: bool = False, alike: bool = False) -> None:
+        """If two actors are ``symmetric``, one order stands for the other.
+
+        If they are ``alike``, they run the same code with other values. Repeating one order then shows what varies.
+        """
         for order in permutations(self._executor.actors):
             if symmetric and order == (1, 0):
                 one, other = self.pairs[0, 1]
                 self.pairs[order] = mirrored(one), mirrored(other)
+            elif alike and order == (1, 0):
+                only = self._executor.observe_serially(order)
+                self.pairs[order] = only, only
             else:
                 self.pairs[order] = self._repeat(order)
         if self._has_diverged:

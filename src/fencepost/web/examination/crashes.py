@@ -107,7 +107,8 @@ def _retry(
         return judgment
     if _kind_of(judgment) in known:
         return None
-    testbed.learn(runs.retried, testbed.run(crashing, retry))  # a branch that only a retry takes may have random values
+    # A branch that only a retry takes may have random values.
+    testbed.learn(runs.retried, testbed.run_anew(crashing, retry))
 
     if runs.retried.outlines[-1] != once.outlines[0]:
         later = replace(retry, delay_s=LEASE_S)

@@ -1,11 +1,12 @@
 """Explores the schedules of two requests, and keeps the simplest one for each kind of harm."""
 
 import contextlib
+import functools
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.races.calibration import Calibration
-from fencepost.races.observations import Observation, mirrored
+from fencepost.races.observations import Observation
 from fencepost.races.oracle import Order, SerialOracle
 from fencepost.schedules.executions import Execution
 from fencepost.schedules.independence import Independence
@@ -128,22 +129,21 @@ class RequestRace:
         return [run.execution for run in serial]
 
     def _calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
-        calibration = Calibration(self._executor)
-        calibration.run(symmetric=self._is_symmetric)
+        parts = self._parts
+        first = self.testbed.run(*parts)
+        self._independence.learn_from(first.execution)
+        calibration = Calibration(self._executor, first.observation)
+        calibration.run(symmetric=self._is_symmetric, alike=parts[0].replayer is parts[1].replayer)
         serial = []
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
             serial.append(RequestRun(self.testbed, one))
             self.testbed.learn(serial[-1], RequestRun(self.testbed, other))
-        # Left to itself, the oracle would run each request twice more.
-        first = self.testbed.run(self._parts[0])
-        second = first if self._is_symmetric else self.testbed.run(self._parts[1])
-        self._oracle.calibrate((0,), alone[0].observation, first.observation)
-        self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
+        again = functools.cache(self.testbed.run_anew)  # seldom needed, since the serial orders have run twice
         self.testbed.excuse_invariants(self._parts[0], [*alone, *serial])
         answers = [
-            usual_answer(alone[0], lambda: first, other=alone[1], serial=serial[1], actor=0),
-            usual_answer(alone[1], lambda: second, other=alone[0], serial=serial[0], actor=1),
+            usual_answer(alone[0], lambda: again(parts[0]), other=alone[1], serial=serial[1], actor=0),
+            usual_answer(alone[1], lambda: again(parts[1]), other=alone[0], serial=serial[0], actor=1),
         ]
         return Baseline(self._parts[0].replayer.recording.method, alone, serial, answers)
 
@@ -226,7 +226,7 @@ class RequestRace:
         """Return the race if it does the same harm again, and with what it does to a later request."""
         testbed = self.testbed
         schedule = race.run.execution.schedule
-        again = testbed.run(*self._parts, schedule=schedule)
+        again = testbed.run_anew(*self._parts, schedule=schedule)
         testbed.learn(race.run, again)  # a branch that only a race takes may have random values
         harm, repeated = (judge_race(run, race.baseline, self.scenario) for run in (race.run, again))
         if isinstance(harm, Rule):

@@ -52,6 +52,7 @@ class Testbed:
         """The invariants that fail on these rows even without a race or a crash, each with its complaint."""
         self._consulted: set[str] = set()
         """The tables that a request reads before it inserts into them, if it does that at all."""
+        self._runs: dict[tuple[tuple[ActorPart, ...], Schedule], RequestRun] = {}
 
     @contextlib.contextmanager
     def executor(
@@ -97,7 +98,13 @@ class Testbed:
                 self.excused |= run.violations
 
     def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
-        """Follow the schedule, and then let the remaining parts take their turns."""
+        """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated."""
+        if (parts, schedule) not in self._runs:
+            self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule)
+        return self._runs[parts, schedule]
+
+    def run_anew(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
+        """Like ``run``, but for seeing what differs from an earlier time."""
         with self.executor(parts) as executor:
             run = RequestRun(self, executor.observe(replay(schedule)))
         if len(parts) == 1:  # what counts as a log must not change in the middle of a search

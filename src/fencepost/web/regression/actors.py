@@ -97,7 +97,7 @@ class Dispatcher:
             return
         with testbed.surviving_obstacle([after.part, part]):  # the test itself may never run these two in a row
             serial = testbed.run(after.part, part)
-            again = partial(testbed.run, part)
+            again = partial(testbed.run_anew, part)
             self._answers[part] = usual_answer(request.alone, again, other=after.alone, serial=serial, actor=1)
 
     def serve(self, request: RequestActor) -> Result:
