@@ -29,7 +29,10 @@ class Rule(Enum):
 
     NO_LASTING_HARM = Rank.NOTE, "the symptom does no lasting harm"
     LOG = Rank.NOTE, "only new rows of a log are incorrect: of a table that is named like one, and not read beforehand"
-    TRAIL = Rank.NOTE, "only new rows are incorrect that record when and how another row has changed, and are not read"
+    TRAIL = (
+        Rank.NOTE,
+        "only new rows are incorrect that record when and how another row has changed, and stop no request",
+    )
     GAP = Rank.NOTE, "a sort order only has a gap, and its rows are still in the correct order"
     BLANK = Rank.NOTE, "a text is only NULL instead of empty, or the other way round"
     VISIT = Rank.NOTE, "a row is created twice of which a repeat of the request only moves the time"
@@ -38,6 +41,7 @@ class Rule(Enum):
     TIME = Rank.NOTE, "only a time is incorrectly set or empty; if its update is lost, it is named like `last_seen`"
     REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
     ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
+    REDIRECT = Rank.NOTE, "both are accepted, but only set the same values, and are redirected to another page"
     NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
     LOOKUP = (
         Rank.NOTE,

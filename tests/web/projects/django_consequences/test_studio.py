@@ -8,4 +8,4 @@ from studio.views import VIEWS
 def test_it_responds(client, route):
     Album.objects.create()
     Track.objects.bulk_create(Track(pk=slot, slot=slot) for slot in (1, 2, 3))
-    assert client.post(f"/{route}").status_code == 200
+    assert client.post(f"/{route}").status_code in (200, 302)

@@ -117,7 +117,7 @@ def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
         judgment = _compare_rows(runs, view)
         return judgment and ranked(judgment, [runs.once], runs.method)
 
-    return MinorChanges.of([runs.once], runs.retried.changes, runs.once).judge(judge)
+    return MinorChanges.of([runs.once], runs.retried.changes, runs.once, runs.twice).judge(judge)
 
 
 def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:

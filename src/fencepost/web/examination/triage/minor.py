@@ -1,6 +1,6 @@
 """Recognizes the wrong changes on which nothing depends, by what the request does and not by names.
 
-- A *trail* records that an existing row has changed. The request appends to it without looking at it, and each new row
+- A *trail* records that an existing row has changed. The request appends to it whatever it holds, and each new row
   refers to the changed row, has the current time, and says in words what has happened. It has no amount, no secret and
   no unique value, which tells it from a payment, a token and a profile. The details of such a row are a trail, too.
 - A *gap* is left in a sort order if the rows that should move up by one, or make room, end up further on. They are
@@ -19,6 +19,7 @@ from dataclasses import dataclass, replace
 from decimal import Decimal
 from typing import Self
 
+from fencepost.races.statements import Statement
 from fencepost.storage.sql.catalog import Comparison, ForeignKey, Table
 from fencepost.web.examination.changes import (
     NULL,
@@ -28,6 +29,7 @@ from fencepost.web.examination.changes import (
     Changes,
     ChangeType,
     cells_of,
+    inserted_tables,
     is_random,
     name_of_row,
     row_key,
@@ -50,11 +52,16 @@ class MinorChanges:
     """Tables and columns."""
 
     @classmethod
-    def of(cls, alone: Sequence[RequestRun], actual: Changes, expected: RequestRun) -> Self:
-        """``alone`` has a run of each request by itself, and ``expected`` is the correct run nearest to the outcome."""
-        trails = {table for run in alone for table in _trails(run)}
-        consulted = {table for table in trails if any(looks_up(run, table) for run in alone)}
-        return cls(trails - consulted, _gaps(actual, expected))
+    def of(cls, alone: Sequence[RequestRun], actual: Changes, expected: RequestRun, serial: RequestRun) -> Self:
+        """Recognize those among the ``actual`` changes.
+
+        Args:
+            alone: A run of each request by itself.
+            actual: The outcome.
+            expected: The correct run that is nearest to it.
+            serial: The first request, and then the last one.
+        """
+        return cls(trails_of(alone, serial), _gaps(actual, expected))
 
     def judge(self, judge_rows: Callable[[View], Judgment | None]) -> Judgment | None:
         """Name the harm without the minor changes, so that they hide nothing. If there is none, they are a note."""
@@ -78,15 +85,39 @@ class MinorChanges:
         return Rule.BLANK if {change.before, change.after} == {NULL, ""} else None
 
 
+def trails_of(alone: Sequence[RequestRun], serial: RequestRun) -> set[str]:
+    """The arguments are those of ``MinorChanges.of``."""
+    trails = {table for run in alone for table in _trails(run)}
+    return {table for table in trails if not _stops_second(table, alone, serial)}
+
+
 def looks_up(run: RequestRun, table: str) -> bool:
     """Return whether a request reads, updates or clears a table before it inserts into it."""
+    return any(_lookups(run, table))
+
+
+def _lookups(run: RequestRun, table: str) -> Iterator[Statement]:
     for statement in run.statements:
         effects = statement.effects
         if any(region.name == table for region in effects.inserts):
-            return any(region.name == table for region in effects.reads)
+            if any(region.name == table for region in effects.reads):
+                yield statement
+            return
         if any(region.name == table for region in queried_by(effects) | effects.updates):
-            return True
-    return False
+            yield statement
+
+
+def _stops_second(table: str, alone: Sequence[RequestRun], serial: RequestRun) -> bool:
+    """Return whether the second request looks at what the first has added, and then adds less itself.
+
+    A request may also read a trail only to fill in a value, such as the time since the last entry.
+    """
+    lookups = {each.request.stack for run in alone for each in _lookups(run, table)}
+    has_looked = any(
+        each.actor == 1 and each.request.stack in lookups and table in each.effects.tables for each in serial.statements
+    )
+    usual = sum(inserted_tables(run.changes)[table] for run in (alone[0], alone[-1]))
+    return has_looked and inserted_tables(serial.changes)[table] < usual
 
 
 def is_visit(table: str, alone: RequestRun, serial: RequestRun) -> bool:

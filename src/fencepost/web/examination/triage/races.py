@@ -21,7 +21,7 @@ from fencepost.web.examination.triage.harm import (
     tables_of,
     worst,
 )
-from fencepost.web.examination.triage.minor import MinorChanges, View
+from fencepost.web.examination.triage.minor import MinorChanges, View, trails_of
 from fencepost.web.examination.triage.ranking import ranked, rule_for_claim, rule_for_duplicate
 from fencepost.web.findings import Scenario
 from fencepost.web.replay.messages import EffectKind
@@ -113,7 +113,8 @@ def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool
     bodies = {words_of(result) for result in race.results if result.response and result.response.is_json}
     has_two_secrets = len(bodies) > 1 and any(change.verb is not ChangeType.INSERT for change in changes)
     has_more_logins = sum(each.logins for each in race.results) > sum(each.logins for each in serial.results)
-    return has_two_secrets or has_more_logins or bool(inserted_tables(changes) - inserted_tables(serial.changes))
+    surplus = inserted_tables(changes) - inserted_tables(serial.changes)
+    return has_two_secrets or has_more_logins or bool(surplus.keys() - trails_of(baseline.alone, serial))
 
 
 def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
@@ -137,7 +138,7 @@ def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> J
         return worst(ranked(each, baseline.alone, baseline.method) for each in found)
 
     changes = race.changes
-    return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes)).judge(judge)
+    return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes), baseline.serial[0]).judge(judge)
 
 
 def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view: View) -> Sequence[Judgment]:

@@ -71,7 +71,8 @@ def rule_for_claim(race: RequestRun, method: str, refusal_status: int) -> Rule:
     """Rank two requests that are both accepted, and that leave the rows of a serial run, which refuses one.
 
     If they set a flag, that may admit two people with one ticket. It may also just confirm one address twice, but no
-    behavior tells the two apart. Only in the row of a user is it nearly always the latter.
+    behavior tells the two apart. It is nearly always the latter in the row of a user, and if neither answer holds
+    anything but the way to another page.
     """
     changes = race.changes
     if refusal_status in _CONFLICTS:
@@ -86,4 +87,7 @@ def rule_for_claim(race: RequestRun, method: str, refusal_status: int) -> Rule:
         return Rule.ACCOUNT
     values = without_times(changes)  # if there are no others, a time is the flag
     sets_flag = not values or any(change.verb is ChangeType.UPDATE and not change.is_random for change in values)
-    return Rule.HARM if sets_flag else Rule.REPETITION
+    if not sets_flag:
+        return Rule.REPETITION
+    is_redirected = all(result.response and result.response.location for result in race.results)
+    return Rule.REDIRECT if is_redirected else Rule.HARM

@@ -2,7 +2,7 @@
 
 from django.db import transaction
 from django.db.models import F
-from django.http import HttpResponse
+from django.http import HttpResponse, HttpResponseRedirect
 from django.urls import path
 
 from studio.models import Advance, Album, Listener, Milestone, Review, Track
@@ -22,6 +22,37 @@ def note_milestone(album):
 
 def minor_trail(request):
     return release(note_milestone)
+
+
+def minor_trail_that_is_read(request):
+    def note_what_follows(album):
+        first = Milestone.objects.order_by("pk").first()
+        Milestone.objects.create(album=album, what=f"after {first and first.what}"[:5], new_stage=2)
+
+    return release(note_what_follows)
+
+
+def serious_trail_that_is_checked(request):
+    album = Album.objects.get()
+    if not Milestone.objects.exists():
+        Album.objects.update(stage=2)
+        note_milestone(album)
+    return HttpResponse()
+
+
+def close(answer):
+    if Album.objects.get().stage != 1:
+        return HttpResponse(status=400)
+    Album.objects.update(stage=2)
+    return answer
+
+
+def minor_redirect(request):
+    return close(HttpResponseRedirect("/albums"))
+
+
+def serious_admission(request):
+    return close(HttpResponse("come in"))
 
 
 def serious_ledger(request):
