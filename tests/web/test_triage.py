@@ -4,10 +4,14 @@ from collections import Counter
 
 import pytest
 
+from fencepost.findings.kinds import Symptom
 from fencepost.storage.sql.catalog import Column, Table
 from fencepost.web.examination.changes import Change, ChangeType, distance
 from fencepost.web.examination.names import is_named_like_log, is_statistic
+from fencepost.web.examination.triage.harm import Harm
+from fencepost.web.examination.triage.minor import MinorChanges
 from fencepost.web.records import HttpResponse
+from fencepost.web.rules import Rule
 
 
 def test_harm_is_told_from_noise(project):
@@ -55,6 +59,8 @@ def test_the_rank_follows_the_consequence(project):
         "POST /serious/trail_that_is_checked": {("duplicate-rows", "checked-duplicate")},
         "POST /minor/visit": {("duplicate-rows", "visit")},
         "POST /serious/count": {("half-done", "harm")},
+        "POST /serious/gain_after_visit": {("accepted-twice", "harm")},
+        "POST /serious/redirect_that_varies": {("lost-update", "harm")},
         "POST /serious/ignores_loss": {("accepted-twice", "harm")},
         "POST /serious/ledger": {("duplicate-rows", "checked-duplicate"), ("half-done", "harm")},
         "POST /serious/number_beside_trail": {("applied-twice", "harm"), ("half-done", "harm")},
@@ -64,8 +70,20 @@ def test_the_rank_follows_the_consequence(project):
     errors = {(each["endpoints"][0], each["scenario"]): each for each in report["findings"] if each["harmful"]}
     assert "add a constraint" in errors["POST /serious/upsert", "double_submit"]["help"]
     assert errors["POST /serious/ledger", "crash"]["location"]["function"] == "release"
+    assert errors["POST /serious/gain_after_visit", "double_submit"]["key"]["subject"] == "studio_review"
     assert list(report["dismissed"]["no-gain"]) == ["POST /correct/gives_way"]
     assert all(finding["regression_test"] for finding in errors.values())
+
+
+def test_an_outcome_that_differs_from_the_other_serial_order_only_in_its_trail_is_a_note():
+    entry = Counter([Change(ChangeType.INSERT, "history", "", "", "", "owner=A")])
+    owner = Counter([Change(ChangeType.UPDATE, "ticket", "id=1", "owner", "NULL", "A")])
+
+    def judge_rows(view):
+        return Harm(Symptom.LOST_UPDATE, "ticket", extra=owner) if view(entry) else None
+
+    assert MinorChanges({"history"}, set()).judge(judge_rows).rule is Rule.TRAIL
+    assert MinorChanges(set(), set()).judge(judge_rows).rule is Rule.HARM
 
 
 def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):

@@ -41,7 +41,7 @@ class Rule(Enum):
     TIME = Rank.NOTE, "only a time is incorrectly set or empty; if its update is lost, it is named like `last_seen`"
     REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
     ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
-    REDIRECT = Rank.NOTE, "both are accepted, but only set the same values, and are redirected to another page"
+    REDIRECT = Rank.NOTE, "both only set the same values and are redirected, where a serial run does not redirect one"
     NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
     LOOKUP = (
         Rank.NOTE,

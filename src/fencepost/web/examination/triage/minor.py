@@ -75,7 +75,10 @@ class MinorChanges:
             )
         wrong = sorted(whole.extra + whole.missing, key=lambda change: (change.table != whole.subject, change))
         rules = [rule for change in wrong if (rule := self._rule_for(change))]
-        return replace(whole, rule=rules[0]) if rules else whole
+        if rules:
+            return replace(whole, rule=rules[0])
+        # The nearest serial order differs in more, but another one differs only in its trail.
+        return replace(whole, rule=Rule.TRAIL) if self.trails else whole
 
     def _rule_for(self, change: Change) -> Rule | None:
         if change.verb is ChangeType.INSERT:

@@ -51,13 +51,10 @@ def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> 
 
 
 def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
-    changes = race.changes
     accepts_too_many = baseline.accepts_too_many(race)
     one_gives_way = accepts_too_many and _one_gives_way(race, baseline)
     if accepts_too_many and not one_gives_way and _both_gain(race, baseline, scenario):
-        expected = baseline.nearest(changes).changes
-        subject = first_written(race, tables_of(changes))
-        return Harm(Symptom.ACCEPTED_TWICE, subject, changes - expected, expected - changes)
+        return _gained_twice(race, baseline)
 
     found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
     outside = [ranked(each, baseline.alone, baseline.method) for each in found if each]
@@ -117,6 +114,17 @@ def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool
     return has_two_secrets or has_more_logins or bool(surplus.keys() - trails_of(baseline.alone, serial))
 
 
+def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
+    """The subject is what was gained. A request may first write something else, such as the time of its visit."""
+    changes = race.changes
+    expected = baseline.nearest(changes).changes
+    extra, missing = changes - expected, expected - changes
+    written = tables_of(changes)
+    gained = tables_of(without_times(extra)) | (written & race.testbed.contended)
+    subject = first_written(race, gained or written)
+    return Harm(Symptom.ACCEPTED_TWICE, subject, extra, missing, former_subject=first_written(race, written))
+
+
 def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     """Both requests have made the write that should have stopped the second one, and only the responses show it."""
     changes = race.changes
@@ -126,7 +134,7 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
-    rule = rule_for_claim(race, baseline.method, refusal.status)
+    rule = rule_for_claim(race, baseline.method, refusal)
     if rule.rank is Rank.DISMISSED:
         return rule
     return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
@@ -152,7 +160,7 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view
     def harm(symptom: Symptom, about: Changes) -> Harm:
         return Harm(symptom, first_written(race, tables_of(without_times(about) or about)), extra, missing)
 
-    if not all(baseline.accepted(race)):
+    if any(_has_failed(race, baseline, actor) for actor in (0, 1)):
         only_adds_rows = not missing and all(change.verb is ChangeType.INSERT for change in extra)
         return [harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)]
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
@@ -172,6 +180,17 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view
     if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
     return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
+
+
+def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
+    """A request that makes all of its writes has not failed, even if the data then redirects it to another page."""
+    if baseline.accepted(race)[actor]:
+        return False
+    alone = baseline.alone[actor]
+    response, usual = race.results[actor].response, alone.results[0].response
+    if not (response and response.location and usual and usual.location):
+        return True
+    return [each.request.stack for each in _writes(race, actor)] != [each.request.stack for each in _writes(alone, 0)]
 
 
 def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:

@@ -11,6 +11,7 @@ from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, Judgment, tables_of
 from fencepost.web.examination.triage.minor import is_visit, looks_up
+from fencepost.web.records import HttpResponse
 from fencepost.web.rules import Rule
 
 _CONFLICTS = (HTTPStatus.CONFLICT, HTTPStatus.GONE, HTTPStatus.PRECONDITION_FAILED, HTTPStatus.LOCKED)
@@ -67,19 +68,19 @@ def rule_for_duplicate(table: str, surplus: Collection[str], baseline: Baseline)
     return Rule.CHECKED_DUPLICATE if is_looked_up or (uses_something_up and is_once_only) else Rule.NO_LASTING_HARM
 
 
-def rule_for_claim(race: RequestRun, method: str, refusal_status: int) -> Rule:
+def rule_for_claim(race: RequestRun, method: str, refusal: HttpResponse) -> Rule:
     """Rank two requests that are both accepted, and that leave the rows of a serial run, which refuses one.
 
     If they set a flag, that may admit two people with one ticket. It may also just confirm one address twice, but no
     behavior tells the two apart. It is nearly always the latter in the row of a user, and if neither answer holds
-    anything but the way to another page.
+    anything but the way to another page. If the refusal is a redirect too, that way is the verdict.
     """
     changes = race.changes
-    if refusal_status in _CONFLICTS:
+    if refusal.status in _CONFLICTS:
         return Rule.HARM
     if method == HTTPMethod.DELETE:
         return Rule.REPEATED_DELETE
-    if refusal_status == HTTPStatus.NOT_MODIFIED:
+    if refusal.status == HTTPStatus.NOT_MODIFIED:
         return Rule.NOT_MODIFIED
     if any(change.verb is ChangeType.DELETE for change in changes):
         return Rule.REPETITION
@@ -90,4 +91,4 @@ def rule_for_claim(race: RequestRun, method: str, refusal_status: int) -> Rule:
     if not sets_flag:
         return Rule.REPETITION
     is_redirected = all(result.response and result.response.location for result in race.results)
-    return Rule.REDIRECT if is_redirected else Rule.HARM
+    return Rule.REDIRECT if is_redirected and not refusal.location else Rule.HARM

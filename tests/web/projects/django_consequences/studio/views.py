@@ -55,6 +55,20 @@ def serious_admission(request):
     return close(HttpResponse("come in"))
 
 
+def serious_gain_after_visit(request):
+    Listener.objects.create(address="here")
+    if Review.objects.exists():
+        return HttpResponse(status=400)
+    Review.objects.create(album=Album.objects.get(), stars=5)
+    return HttpResponse()
+
+
+@transaction.atomic
+def serious_redirect_that_varies(request):
+    Album.objects.update(royalties=Album.objects.get().royalties + 5, track_count=F("track_count") + 1)
+    return HttpResponseRedirect("/first" if Album.objects.get().track_count == 4 else "/later")
+
+
 def serious_ledger(request):
     return release(lambda album: Advance.objects.create(album=album, what="released", cents=500))
 
