@@ -12,14 +12,14 @@ from fencepost.web.examination.claims import MAX_ATTEMPTS
 from fencepost.web.jobs import Await, Claim, Goal, Job, JobState
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import OrmName, RecordedRequest, Snapshot
+from fencepost.web.records import OrmName, RecordedUnit, Snapshot
 
 pytestmark = pytest.mark.unit
 
 
 def job_for(*endpoints, features=None, **details):
     requests = [
-        RecordedRequest(endpoint=name, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
+        RecordedUnit(endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}))
         for name in endpoints
     ]
     return Job(requests=requests, features=frozenset(features or [endpoints]), **details)

@@ -12,7 +12,7 @@ from starlette.routing import Route
 
 from fencepost.web.frameworks import flask as flask_requests
 from fencepost.web.frameworks import starlette as starlette_requests
-from fencepost.web.frameworks.base import Production
+from fencepost.web.units import Production
 
 pytestmark = pytest.mark.unit
 
@@ -40,7 +40,7 @@ def test_a_body_that_is_not_announced_is_not_awaited():
         asyncio.run(app({"type": "http", "method": "POST", "path": "/a", "headers": []}, receive, nothing))
     (request,) = requests
     is_replay = True
-    assert request.status == request.replay(Production({}, nothing)).status == 201
+    assert request.outcome.code == request.replay(Production({}, nothing)).code == "201"
 
 
 def test_overlapping_flask_requests_keep_their_own_routes():
@@ -90,4 +90,4 @@ def test_a_refusal_is_no_server_error_even_if_an_extension_signals_it():
     with recorded_by(flask_requests, flask) as requests:
         app.test_client().post("/a")
     response = requests[0].replay(Production({}, None))
-    assert (response.status, response.error) == (409, "")
+    assert (response.code, response.error) == ("409", "")

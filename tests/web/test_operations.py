@@ -13,9 +13,10 @@ from starlette.testclient import TestClient
 
 from fencepost.web.frameworks import flask as flask_requests
 from fencepost.web.frameworks import starlette as starlette_requests
-from fencepost.web.frameworks.base import Production
-from fencepost.web.frameworks.operations import Operation, operation_of, with_error_codes
-from fencepost.web.records import HttpResponse, without_operation
+from fencepost.web.frameworks.base import HttpResponse
+from fencepost.web.frameworks.operations import Operation, operation_of
+from fencepost.web.records import without_operation
+from fencepost.web.units import Production
 from tests.web.test_frameworks import recorded_by
 
 PAY = {"query": "mutation { pay }"}
@@ -96,8 +97,8 @@ def test_a_document_need_not_be_sent_as_json():
 @pytest.mark.unit
 def test_errors_show_in_the_outline_of_an_operation(body, outline):
     response = HttpResponse(200, body=json.dumps(body), is_json=True)
-    assert with_error_codes(response, Operation(frozenset({"pay"}))).outline == outline
-    assert with_error_codes(response, None).outline == "200"
+    assert response.outcome(Operation(frozenset({"pay"}))).outline == outline
+    assert response.outcome().outline == "200"
 
 
 @pytest.mark.unit

@@ -11,7 +11,7 @@ from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Symptom, Trigger
 from fencepost.web.findings import Finding, Scenario
 from fencepost.web.options import Options
-from fencepost.web.records import OrmName, RecordedRequest, Snapshot
+from fencepost.web.records import OrmName, RecordedUnit, Snapshot
 from fencepost.web.regression.probes import Probe
 from fencepost.web.regression.source import Source
 from fencepost.web.regression.writer import Writer
@@ -67,7 +67,7 @@ def finding(endpoint="POST /buy", *, rule=Rule.HARM):
 @pytest.mark.parametrize("text", ['"""', "\\", "a'\nb", "{x}", "<int:pk>", "größe", "class", "2fa", "check", "x" * 200])
 def test_any_name_gives_a_valid_module(text):
     endpoint = f"POST /{text}"
-    recording = RecordedRequest(endpoint=endpoint, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
+    recording = RecordedUnit(endpoint=endpoint, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}))
     source = Source(finding(endpoint), {})
     names = [source.add_request(recording), source.add_request(recording), source.add_probe(Probe(text, text))]
     nodes = list(ast.walk(ast.parse(source.text())))

@@ -10,7 +10,7 @@ from fencepost.web.examination.changes import Change, ChangeType, distance
 from fencepost.web.examination.names import is_named_like_log, is_statistic
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.examination.triage.minor import MinorChanges
-from fencepost.web.records import HttpResponse
+from fencepost.web.frameworks.base import HttpResponse
 from fencepost.web.rules import Rule
 
 
@@ -107,7 +107,7 @@ def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     ],
 )
 def test_the_outline_of_a_redirect_has_no_identifier(location, outline):
-    assert HttpResponse(302, location).outline == outline
+    assert HttpResponse(302, location).outcome().outline == outline
 
 
 def test_a_changed_reference_is_no_amount():

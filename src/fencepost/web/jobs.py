@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
-from fencepost.web.records import RecordedRequest
+from fencepost.web.records import RecordedUnit
 from fencepost.web.results import Results
 
 Features = frozenset[Hashable]
@@ -25,8 +25,8 @@ class Claim:
 class Job:
     """A request to examine by itself, or two that are to race. A channel to the checkpoint of each is attached."""
 
-    requests: Sequence[RecordedRequest]
-    followers: Sequence[RecordedRequest] = ()
+    requests: Sequence[RecordedUnit]
+    followers: Sequence[RecordedUnit] = ()
     """See ``examination.followers``. Their channels come last."""
     features: Features
     is_of_fixture: bool = False

@@ -4,7 +4,6 @@ import contextlib
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from http import HTTPStatus
 from typing import assert_never
 
 from fencepost.program.call_sites import CallStack
@@ -15,7 +14,6 @@ from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.examination.redis_relay import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.examination.replayer import Replayer, receive
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.records import HttpResponse
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import (
     CacheAccess,
@@ -33,6 +31,7 @@ from fencepost.web.replay.messages import (
     Translating,
 )
 from fencepost.web.translation import Translation
+from fencepost.web.units import Ending, Outcome
 
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
@@ -44,7 +43,7 @@ The scheduler lets it get this far only if no other replay can release the lock.
 """
 
 CACHE_REGION = "(cache)"
-_TIMED_OUT = HttpResponse(HTTPStatus.GATEWAY_TIMEOUT.value, error="waits for a lock that is never released")
+_TIMED_OUT = Outcome(Ending.FAILED, "no answer", verb="gives", error="waits for a lock that is never released")
 
 
 @dataclass(frozen=True)
@@ -71,14 +70,14 @@ class Served:
     effects: tuple[Effect, ...] = field(compare=False)
     """Without the logins."""
     logins: int = field(compare=False)
-    response: HttpResponse | None = field(compare=False)
+    response: Outcome | None = field(compare=False)
     """None after a crash."""
     violations: Violations = field(default_factory=dict, compare=False, repr=False)
     """Only for a check of the invariants."""
 
     @property
-    def is_server_error(self) -> bool:
-        return self.response is not None and self.response.is_server_error
+    def has_failed(self) -> bool:
+        return self.response is not None and self.response.has_failed
 
 
 @dataclass
@@ -133,7 +132,7 @@ class Relay:
             self._part.replayer.discard_written_files()  # those of an earlier execution
         self._shared.begun += 1
 
-    def _relay(self) -> HttpResponse | None:
+    def _relay(self) -> Outcome | None:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         with part.replayer.replay(elapsed_s, part.translation, checks_invariants=part.checks_invariants) as channel:
@@ -144,7 +143,7 @@ class Relay:
                     if message.file_failure is not None:
                         self._require_own_fault(message.file_failure)
                     self._violations = message.violations
-                    return message.response
+                    return message.outcome
                 if isinstance(message, Crash):
                     self._expire_cache_entries()
                     self._redis.expire_keys()

@@ -100,8 +100,8 @@ def _retry(
     """Return None if the retry leaves a correct outcome, or a kind of harm that is known already."""
     testbed = crashed.testbed
     retry = replace(crashing, crashes_after=None)
-    method = crashing.replayer.recording.method
-    runs = CrashRuns(method=method, once=once, twice=twice, crashed=crashed, retried=testbed.run(crashing, retry))
+    recording = crashing.replayer.recording
+    runs = CrashRuns(recording=recording, once=once, twice=twice, crashed=crashed, retried=testbed.run(crashing, retry))
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment

@@ -30,7 +30,7 @@ from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.findings import Finding, FormerIdentity, Scenario
-from fencepost.web.records import SESSION_TABLES, RecordedRequest
+from fencepost.web.records import SESSION_TABLES, RecordedUnit
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -131,7 +131,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     return replace(finding, former=_former_identity(harm, [*race.baseline.alone, run, *race.baseline.serial]))
 
 
-def explain_crash(crash: HarmfulCrash, recording: RecordedRequest) -> Finding:
+def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _describe(harm, _CRASH_SYMPTOMS)
     kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
@@ -177,7 +177,7 @@ def _notes_on_place(place: Place) -> list[str]:
 def _finding(
     harm: Harm,
     scenario: Scenario,
-    recordings: Sequence[RecordedRequest],
+    recordings: Sequence[RecordedUnit],
     diagnostic: Diagnostic,
     runs: Sequence[RequestRun],
 ) -> Finding:

@@ -38,16 +38,16 @@ class Followers:
             with testbed.ignoring_obstacle([*parts, follower]):
                 self.prepare(replayer)
                 run = testbed.run(*parts, follower, schedule=schedule)
-                if run.outlines[-1] == str(replayer.recording.status):
+                if run.outlines[-1] == replayer.recording.code:
                     continue
                 references = [testbed.run(*each, follower) for each in correct]
-                if _is_broken(run, references, replayer.recording.status):
+                if _is_broken(run, references, replayer.recording.code):
                     return Breakage(replayer.recording.endpoint, run, references[0])
         return None
 
 
-def _is_broken(run: RequestRun, references: Sequence[RequestRun], status: int) -> bool:
+def _is_broken(run: RequestRun, references: Sequence[RequestRun], code: str) -> bool:
     """A follower may name a row by the id that it had in the test. It then fails after any run."""
     responses = [reference.results[-1].response for reference in references]
-    works = any(response is not None and response.status == status for response in responses)
+    works = any(response is not None and response.code == code for response in responses)
     return works and all(run.outlines[-1] != reference.outlines[-1] for reference in references)

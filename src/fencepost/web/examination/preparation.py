@@ -60,12 +60,12 @@ def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> It
 def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     """A replay that misses its purpose would pass every scenario, so it must do what it did in the test."""
     response = alone.results[0].response
-    status = part.replayer.recording.status
+    code = part.replayer.recording.code
     if response is not None and response.error:
         return Mismatch(f"fails when it is replayed on PostgreSQL ({response.error})")
-    if response is not None and response.status != status:
-        return Mismatch(f"responds {status} in its test, but {response.status} when it is replayed on PostgreSQL")
-    # A refusal may have the same status, and still write a session or a log.
+    if response is not None and response.code != code:
+        return Mismatch(f"{response.says(code)} in its test, but {response.code} when it is replayed on PostgreSQL")
+    # A refusal may have the same code, and still write a session or a log.
     tables = part.replayer.recording.written_tables
     # If no row has changed, there is no telling which tables a MERGE or a statement with a trigger has tried to write.
     is_undecided = not alone.observation.changed_tables and any(each.effects.is_opaque for each in alone.statements)

@@ -145,7 +145,7 @@ class RequestRace:
             usual_answer(alone[0], lambda: again(parts[0]), other=alone[1], serial=serial[1], actor=0),
             usual_answer(alone[1], lambda: again(parts[1]), other=alone[0], serial=serial[0], actor=1),
         ]
-        return Baseline(self._parts[0].replayer.recording.method, alone, serial, answers)
+        return Baseline(self._parts[0].replayer.recording, alone, serial, answers)
 
     def _search(self) -> Iterator[Execution]:
         """The schedules through the windows go first. Yield each execution right after it has run or was recalled."""

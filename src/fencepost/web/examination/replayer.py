@@ -8,7 +8,7 @@ from typing import Any, cast
 from fencepost.storage.files.directory import remove_tree
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Aborted, Blocked, NotExamined
-from fencepost.web.records import RecordedRequest
+from fencepost.web.records import RecordedUnit
 from fencepost.web.replay.files.overlay import execution_directory
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
@@ -22,7 +22,7 @@ SILENCE_TIMEOUT_S = 120.0
 class Replayer:
     """Can make one recorded request any number of times. ``close`` ends the checkpoint and its forks."""
 
-    def __init__(self, recording: RecordedRequest, channel: Channel) -> None:
+    def __init__(self, recording: RecordedUnit, channel: Channel) -> None:
         self.recording = recording
         self._channel = channel
         self._setup: ReplaySetup | None = None

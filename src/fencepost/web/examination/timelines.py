@@ -66,7 +66,7 @@ class RequestTimeline(Timeline):
         response = self._results[actor].response
         if response is None:
             return Entry(Role.FAULT, "the process dies", actor)
-        entry = Entry(Role.RESULT, f"responds {response.outline}", actor)
+        entry = Entry(Role.RESULT, response.says(response.outline), actor)
         if not response.error:
             return entry
         text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)

@@ -1,59 +1,84 @@
-"""The interface between the hook for a web framework and the recorder."""
+"""What the adapters for HTTP have in common. They alone know methods and status codes."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager
-from contextvars import Context
-from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from http import HTTPMethod, HTTPStatus
+from typing import Self
+from urllib.parse import urlsplit
 
-from fencepost.program.call_sites import raising_stack
+from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
-from fencepost.web.frameworks.operations import Operation
-from fencepost.web.records import HttpResponse
+from fencepost.web.frameworks.operations import Operation, error_codes_in
+from fencepost.web.records import WITH_ERRORS
+from fencepost.web.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind
 
 NO_ROUTE = "(no route)"
 """In the name of an endpoint, if the URL matches none."""
 
-ResultT = TypeVar("ResultT")
+_VARIABLE_SEGMENT = re.compile(r"[^/]*\d[^/]*|[^/]{20,}")
+_WRITING_METHODS = (HTTPMethod.POST, HTTPMethod.PUT, HTTPMethod.PATCH, HTTPMethod.DELETE)
+_REASONS: dict[int, Reason] = {
+    HTTPStatus.NOT_MODIFIED: Reason.UNCHANGED,
+    HTTPStatus.UNAUTHORIZED: Reason.LOGGED_OUT,
+    HTTPStatus.FORBIDDEN: Reason.LOGGED_OUT,
+    HTTPStatus.CONFLICT: Reason.TOO_LATE,
+    HTTPStatus.GONE: Reason.TOO_LATE,
+    HTTPStatus.PRECONDITION_FAILED: Reason.TOO_LATE,
+    HTTPStatus.LOCKED: Reason.TOO_LATE,
+}
 
 
 @dataclass(frozen=True)
-class Production:
-    """What a replay must do as in production, and unlike its test."""
+class HttpResponse:
+    status: int
+    location: str = ""
+    body: str = field(default="", repr=False)
+    """Empty unless the response is JSON or text."""
+    is_json: bool = False
+    error: str = ""
+    """The exception that the application did not handle, if any."""
+    error_stack: CallStack = ()
 
-    settings: Mapping[str, object]
-    commit_injected: Callable[[], Awaitable[None]]
-    """For a framework whose tests replace the dependency that commits."""
+    @classmethod
+    def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
+        """``headers`` must ignore case, or have its names in lower case."""
+        content_type = headers.get("content-type", "text/plain")
+        is_json = "json" in content_type
+        is_text = is_json or content_type.startswith("text/") or "xml" in content_type
+        text = body.decode(errors="replace") if is_text else ""
+        return cls(int(status), headers.get("location", ""), text, is_json)
 
+    def outcome(self, operation: Operation | None = None) -> Outcome:
+        """GraphQL and JSON-RPC report their errors in the body, despite the status."""
+        may_hide_errors = operation is not None and self.is_json and self.status < HTTPStatus.MULTIPLE_CHOICES
+        errors = error_codes_in(self.body) if may_hide_errors else frozenset()
+        target = urlsplit(self.location)
+        detail = ""
+        if errors:
+            codes = ", ".join(sorted(errors - {""}))
+            detail = f"{WITH_ERRORS} ({codes})" if codes else WITH_ERRORS
+        elif self.location:
+            detail = f" to {_VARIABLE_SEGMENT.sub('*', target.path)}"
+        return Outcome(
+            self._ending(has_errors=bool(errors)),
+            str(self.status),
+            detail,
+            verb="responds",
+            reason=_REASONS.get(self.status),
+            is_redirect=bool(self.location),
+            body=self.body,
+            is_json=self.is_json,
+            query=target.query,
+            error=self.error,
+            error_stack=self.error_stack,
+        )
 
-class IncomingRequest(Protocol):
-    """A request that the application is about to serve."""
-
-    status: int | None
-    """The hook sets this once the application has responded to the test."""
-    operation: Operation | None
-
-    @property
-    def endpoint(self) -> str:
-        """The method, the route and any operation. It is known once the request has been served."""
-
-    def replay(self, production: Production) -> HttpResponse:
-        """Serve the request. This is called in a fork that was made before the application saw it."""
-
-    def application_context(self) -> AbstractContextManager[object]:
-        """Return the context that code needs in order to use the application's ORM outside of a request."""
-
-
-Record = Callable[[IncomingRequest], AbstractContextManager[None]]
-"""A hook lets the application serve each request within this context."""
-
-
-def endpoint_name(method: str, route: str, operation: Operation | None) -> str:
-    if operation is None or route == NO_ROUTE:
-        return f"{method} {route}"
-    return f"{method} {route} ({operation})"
+    def _ending(self, *, has_errors: bool) -> Ending:
+        if self.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            return Ending.FAILED
+        return Ending.REFUSED if has_errors or self.status >= HTTPStatus.BAD_REQUEST else Ending.ACCEPTED
 
 
 def server_error(error: BaseException) -> HttpResponse:
@@ -61,7 +86,53 @@ def server_error(error: BaseException) -> HttpResponse:
     return HttpResponse(500, error=error_text(error), error_stack=raising_stack(error))
 
 
-def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT], context: Context | None = None) -> ResultT:
-    """Run a coroutine in a fork. It needs a new thread: the forking one may be in the middle of another event loop."""
-    with ThreadPoolExecutor(max_workers=1) as thread:
-        return thread.submit((context or Context()).run, asyncio.run, coroutine).result()
+class HttpRequest(ABC):
+    """Implements ``Unit``, together with the subclass for a framework."""
+
+    kind = UnitKind.REQUEST
+    delivery = Delivery()
+    operation: Operation | None
+    status: int | None = None
+    """The hook sets this once the application has responded to the test."""
+
+    @property
+    @abstractmethod
+    def method(self) -> str: ...
+
+    @property
+    @abstractmethod
+    def route(self) -> str: ...
+
+    @abstractmethod
+    def respond(self, production: Production) -> HttpResponse:
+        """Serve the request in a replay."""
+
+    @property
+    def endpoint(self) -> str:
+        route = self.route
+        if self.operation is None or route == NO_ROUTE:
+            return f"{self.method} {route}"
+        return f"{self.method} {route} ({self.operation})"
+
+    @property
+    def intent(self) -> Intent:
+        if self.method == HTTPMethod.GET or (self.operation is not None and self.operation.is_query):
+            return Intent.READ
+        return Intent.DELETE if self.method == HTTPMethod.DELETE else Intent.WRITE
+
+    @property
+    def is_expected_to_write(self) -> bool:
+        if self.operation is not None and not self.operation.is_mutation:
+            return False
+        is_routed = self.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED)
+        return self.method in _WRITING_METHODS and is_routed
+
+    @property
+    def outcome(self) -> Outcome | None:
+        return None if self.status is None else HttpResponse(int(self.status)).outcome()  # it may be an enum
+
+    def replay(self, production: Production) -> Outcome:
+        return self.respond(production).outcome(self.operation)
+
+    def failure(self, error: BaseException) -> Outcome:
+        return server_error(error).outcome()

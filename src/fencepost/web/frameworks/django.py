@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, run_in_new_loop, server_error
-from fencepost.web.frameworks.operations import MAX_BODY_BYTES, Operation, operation_of, peek, with_error_codes
-from fencepost.web.records import HttpResponse
+from fencepost.web.event_loops import run_in_new_loop
+from fencepost.web.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
+from fencepost.web.frameworks.operations import MAX_BODY_BYTES, Operation, operation_of, peek
 from fencepost.web.stacks import tracking_awaits
+from fencepost.web.units import Production, Record
 
 MODULE = "django.core.handlers.base"
 
@@ -69,22 +70,24 @@ def _peek_body(request: Any) -> bytes:
 
 
 @dataclass
-class _Request:
+class _Request(HttpRequest):
     request: Any
     operation: Operation | None
     serve: Callable[[], Any]
-    status: int | None = None
 
     @property
-    def endpoint(self) -> str:
+    def method(self) -> str:
+        return str(self.request.method)
+
+    @property
+    def route(self) -> str:
         match = self.request.resolver_match
-        route = NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
-        return endpoint_name(self.request.method, route, self.operation)
+        return NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
 
-    def replay(self, _production: Production) -> HttpResponse:
+    def respond(self, _production: Production) -> HttpResponse:
         """The settings have been applied along with those of the database."""
         errors = []
 
@@ -98,4 +101,4 @@ class _Request:
         if errors:
             return errors[0]
         body = b"" if response.streaming else response.content
-        return with_error_codes(HttpResponse.of(response.status_code, response.headers, body), self.operation)
+        return HttpResponse.of(response.status_code, response.headers, body)

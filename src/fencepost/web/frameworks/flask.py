@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, server_error
-from fencepost.web.frameworks.operations import Operation, operation_of, peek, with_error_codes
-from fencepost.web.records import HttpResponse
+from fencepost.web.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
+from fencepost.web.frameworks.operations import Operation, operation_of, peek
+from fencepost.web.units import Production, Record
 
 MODULE = "flask"
 
@@ -26,8 +26,8 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
     def noting_route(app: Any) -> Any:
         """A signal would need blinker, which is optional before Flask 2.3."""
         recorded = current.get()
-        if recorded is not None and recorded.route is None and flask.request.url_rule is not None:
-            recorded.route = flask.request.script_root + flask.request.url_rule.rule
+        if recorded is not None and recorded.rule is None and flask.request.url_rule is not None:
+            recorded.rule = flask.request.script_root + flask.request.url_rule.rule
         return preprocess(app)
 
     @functools.wraps(call)
@@ -59,23 +59,26 @@ def _operation_of(environ: dict[str, Any]) -> Operation | None:
 
 
 @dataclass
-class _Request:
+class _Request(HttpRequest):
     application: Callable[..., Any]
     app: Any
     environ: dict[str, Any]
     operation: Operation | None
-    route: str | None = None
-    status: int | None = None
+    rule: str | None = None
 
     @property
-    def endpoint(self) -> str:
-        return endpoint_name(self.environ["REQUEST_METHOD"], self.route or NO_ROUTE, self.operation)
+    def method(self) -> str:
+        return str(self.environ["REQUEST_METHOD"])
+
+    @property
+    def route(self) -> str:
+        return self.rule or NO_ROUTE
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         context: contextlib.AbstractContextManager[object] = self.app.app_context()
         return context
 
-    def replay(self, production: Production) -> HttpResponse:
+    def respond(self, production: Production) -> HttpResponse:
         self.app.config.update({name: value for name, value in production.settings.items() if name.isupper()})
         errors = []
         signal = importlib.import_module("flask").got_request_exception
@@ -93,4 +96,4 @@ class _Request:
         is_refusal = 400 <= response.status < 500  # Flask-RESTX and Flask-RESTful send the signal for these, too
         if errors and not is_refusal:
             return errors[0]
-        return with_error_codes(response, self.operation)
+        return response

@@ -13,7 +13,6 @@ from typing import Any, BinaryIO
 from urllib.parse import parse_qsl
 
 from fencepost.web.frameworks.graphql import selected_operation
-from fencepost.web.records import HttpResponse
 
 MAX_BODY_BYTES = 4 * 1024 * 1024
 """In a longer upload, the operation comes before the files."""
@@ -102,14 +101,12 @@ def _graphql_operation(document: str, name: object) -> Operation | None:
     return Operation(frozenset(selected.fields), is_query=not is_mutation, is_mutation=is_mutation)
 
 
-def with_error_codes(response: HttpResponse, operation: Operation | None) -> HttpResponse:
-    """Add the errors that the body reports, if the status does not."""
-    if operation is None or not response.is_json or response.status >= 300:
-        return response
+def error_codes_in(body: str) -> frozenset[str]:
+    """Return those of the errors that the JSON of a response reports. An error without a code has an empty one."""
     errors: list[object] = []
     with contextlib.suppress(ValueError):
-        errors = [error for reply in _as_list(loads(response.body)) for error in _errors_in(reply)]
-    return replace(response, error_codes=frozenset(map(_code_of, errors)))
+        errors = [error for reply in _as_list(loads(body)) for error in _errors_in(reply)]
+    return frozenset(map(_code_of, errors))
 
 
 def _errors_in(reply: object) -> Iterator[object]:

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, run_in_new_loop, server_error
-from fencepost.web.frameworks.operations import Operation, operation_of, with_error_codes
+from fencepost.web.event_loops import run_in_new_loop
+from fencepost.web.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
+from fencepost.web.frameworks.operations import Operation, operation_of
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.records import HttpResponse
+from fencepost.web.units import Production, Record
 
 MODULE = "starlette.applications"
 
@@ -94,23 +95,26 @@ def _beginning_with(messages: list[Message], receive: Receive) -> Receive:
 
 
 @dataclass
-class _Request:
+class _Request(HttpRequest):
     application: Callable[[Scope, Receive, Send], Awaitable[None]]
     scope: Scope
     path: str
     body: list[Message] | None
     operation: Operation | None
     routed_scope: Scope = field(default_factory=dict)
-    status: int | None = None
 
     @property
-    def endpoint(self) -> str:
-        return endpoint_name(self.scope["method"], route_template(self.path, self.routed_scope), self.operation)
+    def method(self) -> str:
+        return str(self.scope["method"])
+
+    @property
+    def route(self) -> str:
+        return route_template(self.path, self.routed_scope)
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
 
-    def replay(self, production: Production) -> HttpResponse:
+    def respond(self, production: Production) -> HttpResponse:
         if self.body is None:
             raise NotExamined("receives its body as a stream, which cannot be replayed")
         client = _Client(self.body or [{"type": "http.request", "body": b"", "more_body": False}], production)
@@ -120,7 +124,7 @@ class _Request:
             if not client.is_complete.is_set():
                 raise
             return replace(server_error(error), status=client.response().status)  # as after a background task
-        return with_error_codes(client.response(), self.operation)
+        return client.response()
 
 
 class _Client:

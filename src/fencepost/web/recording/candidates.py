@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import RecordedRequest
+from fencepost.web.records import RecordedUnit
 from fencepost.web.replay.checkpoint import Checkpoint
 
 MAX_FOLLOWERS = 2
@@ -15,7 +15,7 @@ MAX_FOLLOWERS = 2
 class Follower(NamedTuple):
     """A later request of the same test, which uses a table that a candidate writes."""
 
-    recording: RecordedRequest
+    recording: RecordedUnit
     checkpoint: Checkpoint
 
 
@@ -23,7 +23,7 @@ class Follower(NamedTuple):
 class Candidate:
     """A request that can be examined."""
 
-    recording: RecordedRequest
+    recording: RecordedUnit
     features: frozenset[Hashable]
     """It is worth examining if no earlier request had one of these."""
     trace: RequestTrace

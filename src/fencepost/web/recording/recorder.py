@@ -16,7 +16,6 @@ from fencepost.races.values import error_text
 from fencepost.web.edits.watch import Watch
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
-from fencepost.web.frameworks.base import IncomingRequest
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.options import EndpointFilter
 from fencepost.web.orms import django as django_orm
@@ -26,14 +25,14 @@ from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import RecordedRequest, without_operation
+from fencepost.web.records import RecordedUnit, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.results import Results
+from fencepost.web.units import Intent, Unit
 
 MAX_KEPT = 20
 """For one test. Each checkpoint is a process."""
-WRITING_METHODS = ("POST ", "PUT ", "PATCH ", "DELETE ")
 
 
 class Recorder:
@@ -97,7 +96,7 @@ class Recorder:
             trace.obstacle = InternalFailure.of(error)
 
     @contextlib.contextmanager
-    def record(self, request: IncomingRequest) -> Iterator[None]:
+    def record(self, request: Unit) -> Iterator[None]:
         """A request that another one makes, as to a mounted application, counts as a part of that."""
         if getpid() != self._pid or self._own_trace.get() in self._active:
             yield
@@ -127,7 +126,7 @@ class Recorder:
             return own
         return active[0] if len(active) == 1 else None
 
-    def _begin(self, request: IncomingRequest, trace: RequestTrace) -> Checkpoint | None:
+    def _begin(self, request: Unit, trace: RequestTrace) -> Checkpoint | None:
         checkpoint = None
         with self._lock:
             self.results.requests += 1
@@ -138,7 +137,7 @@ class Recorder:
             self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
         return checkpoint
 
-    def _end(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
+    def _end(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
         is_kept = False
         with self._lock:
             self._active.remove(trace)
@@ -152,13 +151,13 @@ class Recorder:
                 if checkpoint is not None and not is_kept:
                     checkpoint.close()
 
-    def _keep(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
+    def _keep(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals.update({endpoint, without_operation(endpoint)})
         if not self._is_wanted(request, trace):
             return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
-            if _is_meant_to_write(request):
+            if request.is_expected_to_write:
                 self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
             return False
         result = self.results.endpoint(endpoint)
@@ -176,24 +175,24 @@ class Recorder:
         self._candidates.append(candidate)
         return True
 
-    def _keep_as_follower(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
-        endpoint, status = request.endpoint, request.status
+    def _keep_as_follower(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
+        endpoint, outcome = request.endpoint, request.outcome
         new = [candidate for candidate in self._candidates if not candidate.features <= self._seen]
         leaders = [candidate for candidate in new if candidate.wants_as_follower(endpoint, trace)]
-        if not leaders or status is None or trace.obstacle or not self._endpoints.admits(endpoint):
+        if not leaders or outcome is None or trace.obstacle or not self._endpoints.admits(endpoint):
             return False
         try:
             checkpoint.wait_until_detached()
         except NotExamined:
             return False
         for leader in leaders:
-            recording = replace(leader.recording, endpoint=endpoint, status=int(status), redis_keys=trace.redis_keys)
+            recording = replace(leader.recording, endpoint=endpoint, code=outcome.code, redis_keys=trace.redis_keys)
             leader.followers.append(Follower(recording, checkpoint))
         return True
 
-    def _is_wanted(self, request: IncomingRequest, trace: RequestTrace) -> bool:
+    def _is_wanted(self, request: Unit, trace: RequestTrace) -> bool:
         """Return whether the user's options select a request. If they do not, the results say so."""
-        is_listed = bool(trace.writes) or _is_meant_to_write(request)
+        is_listed = bool(trace.writes) or request.is_expected_to_write
         if not self._endpoints.admits(request.endpoint):
             if is_listed:
                 self.results.excluded.add(request.endpoint)
@@ -213,19 +212,22 @@ class Recorder:
             edits.unaffected.add(request.endpoint)
         return False
 
-    def _candidate(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
+    def _candidate(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:
             raise trace.obstacle
         assert trace.orm and trace.snapshot and checkpoint  # noqa: PT018 - or there would be an obstacle
-        if request.status is None or request.status >= 500:
+        outcome = request.outcome
+        if outcome is None or outcome.has_failed:
             raise Unsuitable("fails with a server error in its test")
-        recording = RecordedRequest(
+        recording = RecordedUnit(
+            kind=request.kind,
             endpoint=request.endpoint,
             test=self.test,
             ordinal=self._ordinals[request.endpoint],
             ordinal_at_route=self._ordinals[without_operation(request.endpoint)],
-            is_query=request.operation is not None and request.operation.is_query,
-            status=int(request.status),  # the service could not unpickle an enum of the application
+            intent=request.intent,
+            delivery=request.delivery,
+            code=outcome.code,
             orm=trace.orm,
             snapshot=trace.snapshot,
             written_tables=trace.written_tables,
@@ -233,13 +235,7 @@ class Recorder:
             invariants=tuple(self.invariants),
         )
         features: set[Hashable] = set(trace.relevant_uses)
-        if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint
+        if recording.intent is not Intent.READ:  # what writes then is mostly a middleware, the same at every endpoint
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
         return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture)
-
-
-def _is_meant_to_write(request: IncomingRequest) -> bool:
-    if request.operation is not None and not request.operation.is_mutation:
-        return False
-    return request.endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405)

@@ -9,6 +9,7 @@ import psutil
 from fencepost.web.channel import Channel
 from fencepost.web.jobs import Claim, Features, Job
 from fencepost.web.recording.candidates import Candidate
+from fencepost.web.units import Intent
 
 
 def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
@@ -32,7 +33,7 @@ def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candida
     for earlier, later in combinations(candidates, 2):
         are_different = earlier.recording.endpoint != later.recording.endpoint
         may_overwrite = earlier.trace.updated_tables & later.trace.updated_tables
-        if are_different and may_overwrite and not (earlier.recording.is_get or later.recording.is_get):
+        if are_different and may_overwrite and Intent.READ not in (earlier.recording.intent, later.recording.intent):
             yield later, earlier
 
 

@@ -111,8 +111,8 @@ class ReplayFixture:
             if (without_operation(recording.endpoint), recording.ordinal_at_route) == (endpoint, ordinal):
                 if recording.endpoint != endpoint:
                     self._actor_type = _RequestByRoute
-                return self._original.candidate(recording.endpoint, status, recording.ordinal)
-        return self._original.candidate(endpoint, status, ordinal)
+                return self._original.candidate(recording.endpoint, str(status), recording.ordinal)
+        return self._original.candidate(endpoint, str(status), ordinal)
 
     def _part(self, endpoint: str, status: int, ordinal: int) -> ActorPart:
         candidate = self._candidate(endpoint, status, ordinal)

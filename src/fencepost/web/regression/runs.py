@@ -28,14 +28,14 @@ class OriginalRun:
     failure: str | None
     skip_reason: str | None
 
-    def candidate(self, endpoint: str, status: int, ordinal: int) -> Candidate:
+    def candidate(self, endpoint: str, code: str, ordinal: int) -> Candidate:
         """Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed."""
         for candidate in self.candidates:
             recording = candidate.recording
             if (recording.endpoint, recording.ordinal) != (endpoint, ordinal):
                 continue
-            if recording.status != status:
-                raise NotExamined(f"responds {recording.status} in {self.test}, not {status}")
+            if recording.code != code:
+                raise NotExamined(f"responds {recording.code} in {self.test}, not {code}")
             return candidate
         if self.failure:
             raise NotExamined(f"cannot be replayed, because {self.test} fails:\n\n{self.failure}")

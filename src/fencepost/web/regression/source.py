@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from fencepost.findings.formatting import docstring_lines, formatted
 from fencepost.findings.kinds import Symptom
 from fencepost.web.findings import Finding, Scenario
-from fencepost.web.records import RecordedRequest
+from fencepost.web.records import RecordedUnit
 from fencepost.web.regression.probes import Probe
 from fencepost.web.settings import is_secret
 
@@ -53,14 +53,14 @@ class Source:
     def add(self, *lines: str) -> None:
         self._body += lines
 
-    def add_request(self, recording: RecordedRequest, scarce: str | None = None) -> str:
+    def add_request(self, recording: RecordedUnit, scarce: str | None = None) -> str:
         """Return the name of its variable."""
         method = recording.endpoint.partition(" ")[0]
         name = self._new_name("_".join([method, *_FIXED_SEGMENT.findall(recording.endpoint)[-1:]]))
         self._add_lookup(name, "request", recording, scarce)
         return name
 
-    def add_two_users(self, recording: RecordedRequest, scarce: str | None) -> list[str]:
+    def add_two_users(self, recording: RecordedUnit, scarce: str | None) -> list[str]:
         """Return the names of their variables."""
         names = [self._new_name("user_a"), self._new_name("user_b")]
         self.add("# User B is a copy of the user in the test.")
@@ -111,8 +111,8 @@ class Source:
         ]
         return "\n".join(formatted(lines)) + "\n"
 
-    def _add_lookup(self, target: str, method: str, recording: RecordedRequest, scarce: str | None) -> None:
-        arguments = [repr(recording.endpoint), f"status={recording.status}"]
+    def _add_lookup(self, target: str, method: str, recording: RecordedUnit, scarce: str | None) -> None:
+        arguments = [repr(recording.endpoint), f"status={recording.code}"]
         if recording.ordinal > 1:
             arguments.append(f"ordinal={recording.ordinal}")
         if scarce:

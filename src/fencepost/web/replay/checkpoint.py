@@ -13,12 +13,12 @@ from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may
 from time import time  # a mock of `time.time` may return anything
 
 from fencepost.web.channel import Channel
-from fencepost.web.frameworks.base import IncomingRequest
 from fencepost.web.obstacles import Aborted
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import NICENESS, limit_resources, tether
 from fencepost.web.replay.server import ForkServer
+from fencepost.web.units import Unit
 
 DETACH_TIMEOUT_S = 10.0
 """A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held."""
@@ -32,7 +32,7 @@ class Checkpoint:
     Once it is detached, it can ``branch`` any number of times. The checkpoint itself stays as the test has left it.
     """
 
-    def __init__(self, request: IncomingRequest, invariants: Invariants) -> None:
+    def __init__(self, request: Unit, invariants: Invariants) -> None:
         self._pid = 0
         positions = file_positions()
         self._channel, theirs = Channel.pair()
@@ -91,9 +91,7 @@ def _fork_quietly() -> int:
         return fork()
 
 
-def _be_checkpoint(
-    request: IncomingRequest, invariants: Invariants, channel: Channel, positions: Mapping[int, int]
-) -> None:
+def _be_checkpoint(request: Unit, invariants: Invariants, channel: Channel, positions: Mapping[int, int]) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
     request_time = time()

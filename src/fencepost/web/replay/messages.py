@@ -8,11 +8,12 @@ from typing import NamedTuple
 from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.orms.base import Address
-from fencepost.web.records import HttpResponse, OrmName, Snapshot
+from fencepost.web.records import OrmName, Snapshot
 from fencepost.web.redis_keys import InitialKeys
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
+from fencepost.web.units import Outcome
 
 # To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the first attached channel.
 # The second is its lifeline; see `limits.tether`. That of the checkpoint itself comes before any of these messages.
@@ -152,7 +153,7 @@ class FileFailure:
 
 @dataclass(frozen=True)
 class Responded:
-    response: HttpResponse
+    outcome: Outcome
     loaded: Sequence[Loadable]
     file_failure: FileFailure | None = None
     violations: Violations = field(default_factory=dict)

@@ -11,7 +11,6 @@ import sys
 import threading
 import warnings
 from collections.abc import Callable, Sequence
-from http import HTTPStatus
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
@@ -19,13 +18,12 @@ from fencepost.base.host import fork_safe_environment
 from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
-from fencepost.web.frameworks.base import IncomingRequest, Production, server_error
 from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import BeforeStatement, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
-from fencepost.web.records import HttpResponse, OrmName
+from fencepost.web.records import OrmName
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
@@ -53,6 +51,7 @@ from fencepost.web.replay.sockets import exempt_from_patches
 from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
+from fencepost.web.units import Ending, Outcome, Production, Unit
 
 MIGRATION_GC_THRESHOLD = 50_000
 """With the default, collections would keep going over the heap of the test process, and copy its pages."""
@@ -72,7 +71,7 @@ class ForkServer:
 
     def __init__(
         self,
-        request: IncomingRequest,
+        request: Unit,
         request_time: float,
         channel: Channel,
         inherited: Sequence[Inherited],
@@ -167,25 +166,25 @@ class ForkServer:
         if message.checks_invariants:
             with self._request.application_context():
                 violations = check(self._invariants, self._orm)
-            return Responded(HttpResponse(HTTPStatus.OK.value), watch.loaded(), violations=violations)
+            return Responded(Outcome(Ending.ACCEPTED, "checked"), watch.loaded(), violations=violations)
         try:
             with self._as_user(message.translation):
-                response = self._serve_request()
+                outcome = self._serve_request()
         except NotExamined as obstacle:
             return obstacle
         except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
-            response = server_error(error)
-        return Responded(response, watch.loaded(), self._file_patches.failure_behind(response.error))
+            outcome = self._request.failure(error)
+        return Responded(outcome, watch.loaded(), self._file_patches.failure_behind(outcome.error))
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
         if not translation:
             return contextlib.nullcontext()
         return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
-    def _serve_request(self) -> HttpResponse:
-        response = self._request.replay(self._production)
+    def _serve_request(self) -> Outcome:
+        outcome = self._request.replay(self._production)
         self._orm.require_copy()
-        return response
+        return outcome
 
 
 def _isolate() -> None:

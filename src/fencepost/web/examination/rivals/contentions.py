@@ -172,12 +172,12 @@ def _works_as_twin(testbed: Testbed, part: ActorPart, contention: Contention, tw
 
 
 def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
-    """The target of a redirect may have the name of the user in it, so compare only the status and the tables."""
+    """The target of a redirect may have the name of the user in it, so compare only the code and the tables."""
     run = testbed.run(part)
     who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
-    response, usual = run.results[0].response, part.replayer.recording.status
-    if response is not None and response.status != usual:
-        raise UnfitContention(f"{who} gets the response {response.status} instead of {usual}")
+    response, usual = run.results[0].response, part.replayer.recording.code
+    if response is not None and response.code != usual:
+        raise UnfitContention(f"{who} gets the response {response.code} instead of {usual}")
     if missing := _changed_tables(contention.once) - run.observation.changed_tables:
         raise UnfitContention(f"{who} makes no change to {min(missing)}")
     return run

@@ -8,7 +8,6 @@ the second request writes nothing and answers differently than it does by itself
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from urllib.parse import urlsplit
 
 from fencepost.races.values import leaves_of
 from fencepost.web.examination.actors import Served
@@ -89,7 +88,7 @@ def words_of(served: Served) -> Words:
     response = served.response
     if response is None:
         return frozenset()
-    words = set(_WORD.findall(_TIME_OR_ID.sub("", urlsplit(response.location).query)))
+    words = set(_WORD.findall(_TIME_OR_ID.sub("", response.query)))
     if not response.is_json:
         return frozenset(words.union(_WORD.findall(_TIME_OR_ID.sub("", response.body))))
     for leaf in leaves_of(response.body):

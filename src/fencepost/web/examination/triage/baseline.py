@@ -7,14 +7,15 @@ from typing import Self
 from fencepost.web.examination.changes import Changes, distance, without_times
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.answers import UsualAnswer
+from fencepost.web.records import RecordedUnit
 
 
 @dataclass(frozen=True)
 class Baseline:
     """The requests are called A and B."""
 
-    method: str
-    """That of A, such as ``POST``."""
+    recording: RecordedUnit
+    """That of A."""
     alone: Sequence[RequestRun]
     """A by itself, and B by itself."""
     serial: Sequence[RequestRun]

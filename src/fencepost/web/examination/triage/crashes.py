@@ -2,7 +2,6 @@
 
 from collections import Counter
 from dataclasses import dataclass, replace
-from http import HTTPMethod
 from typing import Self
 
 from fencepost.findings.kinds import Symptom
@@ -31,15 +30,17 @@ from fencepost.web.examination.triage.harm import (
 )
 from fencepost.web.examination.triage.minor import MinorChanges, View
 from fencepost.web.examination.triage.ranking import are_statistics, ranked
+from fencepost.web.records import RecordedUnit
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.rules import Rule
+from fencepost.web.units import Intent
 
 
 @dataclass(frozen=True, kw_only=True)
 class CrashRuns:
     """A crash is harmless if the retry leaves what the request leaves when it is made once, or twice."""
 
-    method: str
+    recording: RecordedUnit
     once: RequestRun
     twice: RequestRun
     crashed: RequestRun
@@ -74,7 +75,7 @@ def _judge_outcome(runs: CrashRuns) -> Judgment | None:
     if _is_failed_login(runs):
         return Rule.FAILED_LOGIN
     # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
-    is_served = runs.method == HTTPMethod.GET and runs.retried.outlines[-1] == runs.once.outlines[0]
+    is_served = runs.recording.intent is Intent.READ and runs.retried.outlines[-1] == runs.once.outlines[0]
     if is_served and isinstance(judgment, Harm) and judgment.is_error:
         return replace(judgment, rule=Rule.LOOKUP)
     return judgment
@@ -82,7 +83,7 @@ def _judge_outcome(runs: CrashRuns) -> Judgment | None:
 
 def _judge(runs: CrashRuns) -> Judgment | None:
     outside = _harm_to_outside(runs)
-    judgment = worst([_harm_to_rows(runs), outside and ranked(outside, [runs.once], runs.method)])
+    judgment = worst([_harm_to_rows(runs), outside and ranked(outside, [runs.once], runs.recording.intent)])
     if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
         return _as_broken_by_crash(judgment, runs)
     return judgment
@@ -91,7 +92,7 @@ def _judge(runs: CrashRuns) -> Judgment | None:
 def _is_failed_login(runs: CrashRuns) -> bool:
     changes = runs.crashed.changes
     has_used_code = bool(runs.once.results[0].logins and changes and not inserted_tables(changes))
-    return has_used_code and not runs.retried.results[-1].is_server_error
+    return has_used_code and not runs.retried.results[-1].has_failed
 
 
 def _may_break(runs: CrashRuns) -> bool:
@@ -115,7 +116,7 @@ def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
 def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
     def judge(view: View) -> Judgment | None:
         judgment = _compare_rows(runs, view)
-        return judgment and ranked(judgment, [runs.once], runs.method)
+        return judgment and ranked(judgment, [runs.once], runs.recording.intent)
 
     return MinorChanges.of([runs.once], runs.retried.changes, runs.once, runs.twice).judge(judge)
 

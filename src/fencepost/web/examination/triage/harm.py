@@ -10,11 +10,10 @@ from fencepost.web.examination.changes import Changes
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rank, Rule
+from fencepost.web.units import Reason
 
 THE_CACHE = "the cache"
 """The subject of a harm that involves no table."""
-
-_LOGGED_OUT = ("401", "403")
 
 
 @dataclass(frozen=True)
@@ -72,8 +71,9 @@ def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
     """Return whether the last request of a run gets a response that no request gets in these serial runs."""
     usual = {outline for reference in references for outline in reference.outlines}
     # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
-    ends_login = any(reference.outlines[-1] in _LOGGED_OUT for reference in references)
-    return run.outlines[-1] not in usual and (run.results[-1].is_server_error or not ends_login)
+    repeats = [reference.results[-1].response for reference in references]
+    ends_login = any(response and response.reason is Reason.LOGGED_OUT for response in repeats)
+    return run.outlines[-1] not in usual and (run.results[-1].has_failed or not ends_login)
 
 
 def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:

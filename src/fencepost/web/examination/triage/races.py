@@ -57,7 +57,7 @@ def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment
         return _gained_twice(race, baseline)
 
     found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
-    outside = [ranked(each, baseline.alone, baseline.method) for each in found if each]
+    outside = [ranked(each, baseline.alone, baseline.recording.intent) for each in found if each]
     judgment = worst([*outside, _harm_to_rows(race, baseline, scenario)])
     if one_gives_way:
         return worst([judgment, Rule.NO_GAIN])
@@ -134,7 +134,7 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
-    rule = rule_for_claim(race, baseline.method, refusal)
+    rule = rule_for_claim(race, baseline.recording, refusal)
     if rule.rank is Rank.DISMISSED:
         return rule
     return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
@@ -143,7 +143,7 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
 def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
     def judge(view: View) -> Judgment | None:
         found = _compare_rows(race, baseline, scenario, view)
-        return worst(ranked(each, baseline.alone, baseline.method) for each in found)
+        return worst(ranked(each, baseline.alone, baseline.recording.intent) for each in found)
 
     changes = race.changes
     return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes), baseline.serial[0]).judge(judge)
@@ -188,7 +188,7 @@ def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
         return False
     alone = baseline.alone[actor]
     response, usual = race.results[actor].response, alone.results[0].response
-    if not (response and response.location and usual and usual.location):
+    if not (response and response.is_redirect and usual and usual.is_redirect):
         return True
     return [each.request.stack for each in _writes(race, actor)] != [each.request.stack for each in _writes(alone, 0)]
 
@@ -234,7 +234,7 @@ def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
 
 def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
     def errors(run: RequestRun) -> int:
-        return sum(result.is_server_error for result in run.results)
+        return sum(result.has_failed for result in run.results)
 
     if errors(race) <= max(map(errors, baseline.serial)):
         return None

@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from http import HTTPMethod, HTTPStatus
 
 from fencepost.findings.kinds import Symptom
 from fencepost.web.examination.changes import Changes, ChangeType, inserted_tables, without_times
@@ -11,28 +10,27 @@ from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, Judgment, tables_of
 from fencepost.web.examination.triage.minor import is_visit, looks_up
-from fencepost.web.records import HttpResponse
+from fencepost.web.records import RecordedUnit
 from fencepost.web.rules import Rule
+from fencepost.web.units import Intent, Outcome, Reason
 
-_CONFLICTS = (HTTPStatus.CONFLICT, HTTPStatus.GONE, HTTPStatus.PRECONDITION_FAILED, HTTPStatus.LOCKED)
-"""The statuses by which an application says that a request has come too late."""
 _IN_ROWS = (Symptom.LOST_UPDATE, Symptom.APPLIED_TWICE, Symptom.HALF_DONE, Symptom.NOT_SERIALIZABLE)
 
 
-def ranked(judgment: Judgment, alone: Sequence[RequestRun], method: str) -> Judgment:
+def ranked(judgment: Judgment, alone: Sequence[RequestRun], intent: Intent) -> Judgment:
     """``alone`` has a run of each request by itself."""
     if isinstance(judgment, Rule):
         return judgment
-    return replace(judgment, rule=_rule_for(judgment, alone, method))
+    return replace(judgment, rule=_rule_for(judgment, alone, intent))
 
 
-def _rule_for(harm: Harm, alone: Sequence[RequestRun], method: str) -> Rule:
+def _rule_for(harm: Harm, alone: Sequence[RequestRun], intent: Intent) -> Rule:
     if harm.symptom is Symptom.DUPLICATE_ROWS:  # its rule depends on the statements, and is chosen along with it
-        return Rule.LOOKUP if method == HTTPMethod.GET and harm.is_error else harm.rule
+        return Rule.LOOKUP if intent is Intent.READ and harm.is_error else harm.rule
     if not harm.symptom.is_harmful:
         return Rule.NO_LASTING_HARM
     # Any client may repeat a GET, and what else it leaves is mostly a cache.
-    if method == HTTPMethod.GET and harm.symptom in (Symptom.EFFECT_TWICE, Symptom.NOT_SERIALIZABLE):
+    if intent is Intent.READ and harm.symptom in (Symptom.EFFECT_TWICE, Symptom.NOT_SERIALIZABLE):
         return Rule.LOOKUP
     if harm.symptom not in _IN_ROWS:
         return Rule.HARM
@@ -68,7 +66,7 @@ def rule_for_duplicate(table: str, surplus: Collection[str], baseline: Baseline)
     return Rule.CHECKED_DUPLICATE if is_looked_up or (uses_something_up and is_once_only) else Rule.NO_LASTING_HARM
 
 
-def rule_for_claim(race: RequestRun, method: str, refusal: HttpResponse) -> Rule:
+def rule_for_claim(race: RequestRun, recording: RecordedUnit, refusal: Outcome) -> Rule:
     """Rank two requests that are both accepted, and that leave the rows of a serial run, which refuses one.
 
     If they set a flag, that may admit two people with one ticket. It may also just confirm one address twice, but no
@@ -76,11 +74,11 @@ def rule_for_claim(race: RequestRun, method: str, refusal: HttpResponse) -> Rule
     anything but the way to another page. If the refusal is a redirect too, that way is the verdict.
     """
     changes = race.changes
-    if refusal.status in _CONFLICTS:
+    if refusal.reason is Reason.TOO_LATE:
         return Rule.HARM
-    if method == HTTPMethod.DELETE:
+    if recording.intent is Intent.DELETE:
         return Rule.REPEATED_DELETE
-    if refusal.status == HTTPStatus.NOT_MODIFIED:
+    if refusal.reason is Reason.UNCHANGED:
         return Rule.NOT_MODIFIED
     if any(change.verb is ChangeType.DELETE for change in changes):
         return Rule.REPETITION
@@ -90,5 +88,5 @@ def rule_for_claim(race: RequestRun, method: str, refusal: HttpResponse) -> Rule
     sets_flag = not values or any(change.verb is ChangeType.UPDATE and not change.is_random for change in values)
     if not sets_flag:
         return Rule.REPETITION
-    is_redirected = all(result.response and result.response.location for result in race.results)
-    return Rule.REDIRECT if is_redirected and not refusal.location else Rule.HARM
+    is_redirected = all(result.response and result.response.is_redirect for result in race.results)
+    return Rule.REDIRECT if is_redirected and not refusal.is_redirect else Rule.HARM

@@ -1,0 +1,15 @@
+"""Runs a coroutine in a replay."""
+
+import asyncio
+from collections.abc import Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import Context
+from typing import Any, TypeVar
+
+ResultT = TypeVar("ResultT")
+
+
+def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT], context: Context | None = None) -> ResultT:
+    """A fork needs a new thread for that: the forking one may be in the middle of another event loop."""
+    with ThreadPoolExecutor(max_workers=1) as thread:
+        return thread.submit((context or Context()).run, asyncio.run, coroutine).result()
