@@ -61,6 +61,21 @@ def test_the_first_write_after_a_read_goes_first_and_a_loop_counts_once(memory):
     ]
 
 
+def test_an_actor_is_interrupted_between_two_writes_that_the_other_makes_in_the_opposite_order(memory):
+    def writing(*keys):
+        def function():
+            for key in keys:
+                memory.put(key, 1)
+
+        return function
+
+    with memory.running(writing("a", "b", "a"), writing("b", "a")) as run:
+        found = {(window.promise, window.actor, window.steps) for window in windows_of(run, (0, 1), (1, 0))}
+    assert found == {(Promise.SECOND_LOCK, 0, 1)}  # the other actor is at the same line
+    with memory.running(writing("a", "b", "a"), writing("a", "b")) as run:
+        assert windows_of(run, (0, 1), (1, 0)) == []
+
+
 def test_each_of_two_different_actors_is_interrupted(memory):
     def on_call(own, other):
         if not memory.get(other):

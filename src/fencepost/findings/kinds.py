@@ -141,6 +141,7 @@ class Symptom(StrEnum):
     DUPLICATE_ROWS = "duplicate-rows"
     LEFTOVERS = "leftovers"
     SERVER_ERROR = "server-error"
+    """The plugin still fails the run for it if an exception is behind it."""
 
     @property
     def rank(self) -> int:

@@ -54,6 +54,8 @@ class Promise(IntEnum):
 
     WRITE_AFTER_READ = auto()
     """The first write or lock after a read."""
+    SECOND_LOCK = auto()
+    """A write or a lock that the other actor makes before one that this actor has made already. They may deadlock."""
     LATER_WRITE = auto()
     """Any other write of a table that the actor has read."""
     CACHE_WRITE = auto()
@@ -93,6 +95,7 @@ def find_windows(
         others = [step for each in serial if each is not execution for step in _first_turn(each)] or own
         windows = list(_windows_in(own, [*others, *execution.steps[len(own) :]], footprints))
         found += _with_guards(windows, own, footprints)
+        found += _inversions(own, others, footprints)
     by_code: dict[Hashable, Window] = {}
     for window in sorted(found, key=lambda each: each.promise):
         by_code.setdefault(window.code, window)
@@ -163,6 +166,21 @@ def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
             just_read = just_read - writes if is_cache else set()
         read |= reads
         not_read_back = (not_read_back - reads) | writes
+
+
+def _inversions(own: Sequence[Step], others: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:
+    theirs = [footprints.writes_of(step) for step in others]
+    furthest = 0  # how far the other actor gets before it needs the last thing that this one has taken so far
+    for index, step in enumerate(own):
+        writes = frozenset(each for each in footprints.writes_of(step) if each.region.name not in footprints.caches)
+        needed_at = next((place for place, each in enumerate(theirs) if conflict(writes, each)), None)
+        if needed_at is None:
+            continue
+        taken = (footprints.writes_of(each) for each in own[:index])
+        if needed_at < furthest and not any(conflict(theirs[needed_at], each) for each in taken):
+            names = frozenset(access.region.name for access in writes)
+            yield Window(step.actor, index, Promise.SECOND_LOCK, (_stack_of(step) or (step.actor, index), names))
+        furthest = max(furthest, needed_at)
 
 
 def _with_guards(windows: Sequence[Window], own: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:

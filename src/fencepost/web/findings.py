@@ -52,6 +52,11 @@ class Finding:
     """The source of a module with a test that fails until this is fixed, if there is one."""
 
     @property
+    def is_exception(self) -> bool:
+        """Whether that is all of its harm."""
+        return self.rule is Rule.EXCEPTION
+
+    @property
     def is_harmful(self) -> bool:
         """Whether it is shown by default, and fails the run. Otherwise it is a note."""
         return self.rule.rank is Rank.ERROR

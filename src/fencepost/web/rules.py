@@ -26,6 +26,7 @@ class Rule(Enum):
         Rank.ERROR,
         "a row is created twice, although the code checks first and a serial run has one",
     )
+    EXCEPTION = Rank.ERROR, "a request ends with an exception that it does not handle, and that no serial order raises"
 
     NO_LASTING_HARM = Rank.NOTE, "the symptom does no lasting harm"
     LOG = Rank.NOTE, "only new rows of a log are incorrect: of a table that is named like one, and not read beforehand"

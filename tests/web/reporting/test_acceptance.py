@@ -206,6 +206,13 @@ def test_an_accepted_note_stays_without_strict():
     assert [entry.is_note for entry in read_accepted(FILE)] == [True]
 
 
+@pytest.mark.parametrize("symptom", [Symptom.SERVER_ERROR, Symptom.LEFTOVERS])
+def test_an_exception_stays_accepted_if_it_was_as_a_note(symptom):
+    accept(results_of(race(symptom=symptom)), strict=True)
+    exception = race(symptom=Symptom.SERVER_ERROR, rule=Rule.EXCEPTION)
+    assert report_of(results_of(exception), entries=read_accepted(FILE)).status.exit_status == 0
+
+
 def test_an_unsupported_endpoint_can_be_accepted_until_it_is_examined():
     results = results_of(endpoints=UNSUPPORTED)
     results.attribute_to(TEST)

@@ -20,6 +20,13 @@ pytestmark = pytest.mark.unit
 MYSQL = UnsupportedStack("uses MySQL, which is not supported")
 
 
+def test_exceptions_with_one_remedy_are_one_entry_that_follows_damaged_data():
+    exceptions = [race(name, Symptom.SERVER_ERROR, rule=Rule.EXCEPTION) for name in ("a", "b", "c")]
+    report = report_of(results_of(*exceptions, crash()))
+    assert [len(group.causes) for group in report.groups] == [1, 3]
+    assert "error[server-error]: 3 endpoints need the same fix; for example, POST /a" in text_of(report)
+
+
 def test_one_line_is_one_entry_with_its_worst_symptom():
     mild = race("buy", Symptom.SERVER_ERROR, endpoints=["POST /cart"])
     worst = race("buy", Symptom.ACCEPTED_TWICE, scenario=Scenario.TWO_USERS, regression_test="def test(): ...")

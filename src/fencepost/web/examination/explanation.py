@@ -13,15 +13,17 @@ from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.web.examination.actors import ActorPart
-from fencepost.web.examination.advice import advice_for_crash, advice_for_race
+from fencepost.web.examination.advice import advice_for_crash, advice_for_failure, advice_for_race
 from fencepost.web.examination.changes import ChangeType, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.failures import Conflict, Failure, failure_of, locked_by
 from fencepost.web.examination.places import (
     Place,
     ReadWindow,
     find_window,
     first_write,
     place_of_crash,
+    place_of_deadlock,
     place_of_race,
     steps_around,
 )
@@ -31,6 +33,7 @@ from fencepost.web.examination.timelines import RequestTimeline, crash_evidence,
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.findings import Finding, FormerIdentity, Scenario
 from fencepost.web.records import SESSION_TABLES, RecordedUnit
+from fencepost.web.rules import Rule
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -101,16 +104,23 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     harm, run = race.harm, race.run
     recordings = [part.replayer.recording for part in parts]
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    window = find_window(race, scenario, parts)
-    place = place_of_race(race, window)
+    failure = failure_of(run) if harm.rule is Rule.EXCEPTION else None
+    lock_orders = failure.lock_orders if failure else ()
+    window = None if lock_orders else find_window(race, scenario, parts)
+    place = place_of_deadlock(lock_orders) if lock_orders else place_of_race(race, window)
     conclusion = conclude_race(run, race.baseline.serial, harm, window)
     kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
+    evidence |= {statement.began for order in lock_orders for statement in order}
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
     else:
         actors = [f"{'user' if scenario is Scenario.TWO_USERS else 'request'} {name}" for name in ACTOR_NAMES[:2]]
-    symptom = _describe(harm, _RACE_SYMPTOMS)
+    symptom = _describe_failure(failure) if failure else _describe(harm, _RACE_SYMPTOMS)
+    if failure:
+        advice = advice_for_failure(failure, recordings[0].orm)
+    else:
+        advice = advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm)
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.CONCURRENCY,
@@ -125,7 +135,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
             *_notes_on_cause(kind, conclusion),
             *_notes_on_place(place),
         ],
-        help=advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm),
+        help=advice,
     )
     finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
     return replace(finding, former=_former_identity(harm, [*race.baseline.alone, run, *race.baseline.serial]))
@@ -157,6 +167,19 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
 def _describe(harm: Harm, texts: Mapping[Symptom, str]) -> str:
     endpoint = harm.follower or "the endpoint"
     return texts[harm.symptom].format(subject=harm.subject, invariant=harm.invariant, endpoint=endpoint)
+
+
+def _describe_failure(failure: Failure) -> str:
+    if failure.lock_orders:
+        orders = [(locked_by(held), locked_by(wanted)) for held, wanted in failure.lock_orders]
+        if orders[0] == orders[1]:
+            return f"they deadlock, since they lock rows of {orders[0][0]} in opposite orders"
+        sides = [f"{name} locks {held} and then {wanted}" for name, (held, wanted) in zip("AB", orders, strict=True)]
+        return f"they deadlock: {', but '.join(sides)}"
+    if failure.conflict is Conflict.DEADLOCK:
+        return f"they deadlock, and one fails with {failure.exception}"
+    constraint = f" on the constraint {failure.constraint}" if failure.constraint else ""
+    return f"one fails with {failure.exception}{constraint}"
 
 
 def _notes_on_invariant(complaint: str | None) -> list[str]:

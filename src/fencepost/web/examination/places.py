@@ -24,6 +24,7 @@ from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, ActorPart
 from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.failures import LockOrder, locked_by
 from fencepost.web.examination.frames import Lines, is_in_library, responsible_lines, without_overrides
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun, queried_by
@@ -96,6 +97,19 @@ def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
     if window is not None:
         return window.place
     return _place_of_one_step(race.harm, [*race.baseline.alone, *race.baseline.serial, race.run])
+
+
+def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
+    """Either side may be the one to change, so show both. The first in the code is the place, whoever has failed."""
+    places = []
+    for held, wanted in orders:
+        lines = responsible_lines(held.request.stack, wanted.request.stack, first_is_read=False)
+        places.append(_place(lines, (f"locks {locked_by(held)}", f"waits for {locked_by(wanted)}")))
+    located = {(place.location.path, place.location.line): place for place in places if place.location}
+    if not located:
+        return Place(None)
+    excerpts = tuple(excerpt for key in sorted(located) for excerpt in located[key].excerpts)
+    return Place(located[min(located)].location, excerpts)
 
 
 def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:

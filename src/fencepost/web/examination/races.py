@@ -243,7 +243,7 @@ class RequestRace:
         if harm.invariant or not (harm.extra or harm.missing):
             return race
         race = self._with_later_request(race)
-        return race if race.harm.is_error else self._with_follower(race)
+        return race if race.harm.is_damage else self._with_follower(race)
 
     def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""

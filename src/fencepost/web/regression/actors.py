@@ -27,6 +27,8 @@ class Result:
     """The status, and where a redirect leads. After a crash, ``crashed``."""
     is_accepted: bool = field(compare=False)
     """Whether it answers as the request does by itself. A refusal may show only in the body."""
+    error: str = field(compare=False)
+    """The exception with which it has failed, if any."""
     was_rolled_back: bool = field(compare=False)
     """Whether it has crashed with writes that it had not committed."""
     has_committed_all: bool = field(compare=False)
@@ -110,6 +112,7 @@ class Dispatcher:
         return Result(
             response=served.outline,
             is_accepted=self._answers[replace(request.part, crashes_after=None, delay_s=0)].is_given_by(served),
+            error=served.response.error if served.response and served.has_failed else "",
             was_rolled_back=steps is not None and has_uncommitted_writes(request.alone, steps),
             has_committed_all=steps is None or has_committed_all(request.alone, steps),
             effects=[effect.call for effect in served.effects],

@@ -15,7 +15,20 @@ FIXTURE = "fencepost_replay"
 INDENT = "    "
 
 _RESERVED = frozenset(
-    {"actual", "allowed", "check", "crash", "crashed", "expected", "fencepost", "first", "retried", "retry", "second"}
+    {
+        "actual",
+        "allowed",
+        "check",
+        "crash",
+        "crashed",
+        "error",
+        "expected",
+        "fencepost",
+        "first",
+        "retried",
+        "retry",
+        "second",
+    }
 )
 _FIXED_SEGMENT = re.compile(r"(?<=/)[A-Za-z][\w.-]*(?=/| \(|$)|(?<= \()[A-Za-z][\w.-]*(?=[,)])")
 _PROMISES = {
@@ -28,6 +41,7 @@ _PROMISES = {
     Symptom.DUPLICATE_ROWS: "creates_no_duplicate",
     Symptom.HALF_DONE: "is_atomic",
     Symptom.EFFECT_BEFORE_COMMIT: "commits_before_its_effect",
+    Symptom.SERVER_ERROR: "does_not_fail",
 }
 _OCCASIONS = {
     Scenario.DOUBLE_SUBMIT: "if_sent_twice",

@@ -20,6 +20,7 @@ from fencepost.web.regression.measures import count_effects, has_committed_all
 from fencepost.web.regression.probes import RunPlan, find_probe
 from fencepost.web.regression.source import FIXTURE, INDENT, Source
 from fencepost.web.results import Results
+from fencepost.web.rules import Rule
 
 BUDGET = 100
 """Each schedule costs two processes, so the default of ``race`` would take too long."""
@@ -83,6 +84,8 @@ class Writer:
         if race.harm.invariant:
             violation = source.add_invariant(race.harm.invariant)
             source.add_check("", [f"complaint = {violation}()", "assert complaint is None, complaint"])
+        elif race.harm.rule is Rule.EXCEPTION:
+            source.add_check("first, second", ["error = first.error or second.error", "assert not error, error"])
         elif race.harm.effect is not None:
             _check_effects_of_race(source, race)
         else:

@@ -20,6 +20,7 @@ from fencepost.findings.accepted import (
     identity,
     read_accepted,
 )
+from fencepost.findings.kinds import Symptom
 from fencepost.web.findings import Finding
 from fencepost.web.records import without_operation
 from fencepost.web.reporting.breakdown import find_breakdown
@@ -154,6 +155,8 @@ class Acceptance:
 def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
     if finding.rule is Rule.CHECKED_DUPLICATE and entry.symptom is finding.symptom:
         return True  # release 0.6 has accepted the same outcome as a note
+    if finding.is_exception and entry.symptom in (Symptom.SERVER_ERROR, Symptom.LEFTOVERS):
+        return True  # likewise
     return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
 
 

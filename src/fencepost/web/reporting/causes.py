@@ -24,7 +24,7 @@ class Cause:
 
 @dataclass(frozen=True, eq=False)
 class Group:
-    """One entry of a report. It has the crashes with one remedy, or all the harm of one race in one function."""
+    """One entry of a report. It has the crashes or the exceptions with one remedy, or the harm of one race."""
 
     causes: Sequence[Cause]
     """The first one is shown in full."""
@@ -36,6 +36,10 @@ class Group:
     @property
     def is_crash(self) -> bool:
         return self.worst.scenario is Scenario.CRASH
+
+    @property
+    def shares_remedy(self) -> bool:
+        return self.is_crash or self.worst.is_exception
 
     @property
     def is_folded(self) -> bool:
@@ -64,6 +68,8 @@ def fold(causes: Iterable[Cause]) -> list[Group]:
 def _group_of(finding: Finding) -> Hashable:
     if finding.scenario is Scenario.CRASH:
         return finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help
+    if finding.is_exception:
+        return finding.diagnostic.help
     return finding.is_harmful, finding.scenario, tuple(finding.endpoints), finding.test, _function_of(finding)
 
 
@@ -82,10 +88,11 @@ def _function_of(finding: Finding) -> Hashable:
 
 
 def _importance(finding: Finding) -> tuple[int | str, ...]:
-    """Any user can provoke a race, but a crash must hit a small window by chance."""
+    """Damaged data goes first. Any user can provoke a race, but a crash must hit a small window by chance."""
     location = finding.diagnostic.location
     return (
         not finding.is_harmful,
+        finding.is_exception,
         finding.scenario is Scenario.CRASH,
         finding.symptom.rank,
         finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt

@@ -25,7 +25,7 @@ _FOLDED_MESSAGES = {
 
 def diagnostic_of(group: Group) -> Diagnostic:
     diagnostic = group.worst.diagnostic.printable()
-    if not (group.is_crash and group.is_folded) or len(group.endpoints) == 1:
+    if not (group.shares_remedy and group.is_folded) or len(group.endpoints) == 1:
         return diagnostic
     predicate = _FOLDED_MESSAGES.get(diagnostic.kind, "need the same fix")
     message = f"{len(group.endpoints):,} endpoints {predicate}; for example, {diagnostic.message}"
@@ -52,13 +52,13 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
 
 
 def members_heading(group: Group) -> str:
-    return "the same fix applies to" if group.is_crash else "the same race also causes"
+    return "the same fix applies to" if group.shares_remedy else "the same race also causes"
 
 
 def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str]:
     """Return the two things that tell a cause from the others of its group."""
     finding = cause.worst
-    if group.is_crash:
+    if group.shares_remedy:
         return one_line(abridged(cause.endpoints, verbose=verbose)), finding.symptom
     others = [name for name in cause.endpoints if name not in finding.endpoints]
     suffix = f" (also from {abridged(others, verbose=verbose)})" if others else ""

@@ -29,7 +29,7 @@ _MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZAB
 class Worklist:
     """The contentions of one request. It begins with the outcome of the plain double submit.
 
-    Only an error can make a later contention needless. A note must not, since that contention might show an error.
+    Only damage can make a later contention needless. A note or an exception must not, since that might show damage.
     """
 
     def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
@@ -46,7 +46,7 @@ class Worklist:
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._causes = {race.harm.cause for race in races}
-        self._lets_both_pass = any(race.harm.is_error and all(baseline.accepted(race.run)) for race in races)
+        self._lets_both_pass = any(race.harm.is_damage and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[str] = set()
         """The tables about which another race would tell nothing new."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
@@ -100,12 +100,12 @@ class Worklist:
         self._causes.update(race.harm.cause for race in new)
         if contention.scarcity is None:
             self._settle(contention.scenario, races)
-        elif any(race.harm.is_error for race in new):
+        elif any(race.harm.is_damage for race in new):
             self._settled |= contention.contended
         return new
 
     def _dismissal(self, contention: Contention, harm: Harm) -> Rule | None:
-        if contention.scarcity is not None and harm.subject in contention.contended and harm.is_error:
+        if contention.scarcity is not None and harm.subject in contention.contended and harm.is_damage:
             return None  # no earlier race has run into this limit
         if harm.cause in self._causes or harm.subject in self._settled:
             return Rule.SAME_CAUSE
@@ -116,7 +116,7 @@ class Worklist:
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """If only one request should have written a table, the cause lies in the check that stops the other one."""
         for race in races:
-            if race.harm.is_error:
+            if race.harm.is_damage:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
 

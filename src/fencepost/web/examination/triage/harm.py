@@ -43,6 +43,11 @@ class Harm:
         return self.rule.rank is Rank.ERROR
 
     @property
+    def is_damage(self) -> bool:
+        """Whether it is an error that lasts. A mere exception must not end the search for one."""
+        return self.is_error and self.rule is not Rule.EXCEPTION
+
+    @property
     def is_only_in_responses(self) -> bool:
         return self.symptom is Symptom.ACCEPTED_TWICE and not self.extra
 

@@ -8,6 +8,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.races.statements import Statement
 from fencepost.web.examination.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
+from fencepost.web.examination.failures import failure_of, locked_by
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.answers import words_of
 from fencepost.web.examination.triage.baseline import Baseline, write_differently
@@ -240,4 +241,19 @@ def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
         return None
     failed = [statement for statement in race.statements if statement.response.error]
     tables = {region.name for statement in failed[-1:] for region in statement.effects.regions}
-    return Harm(Symptom.SERVER_ERROR, first_written(race, tables or tables_of(race.changes)))
+    subject = first_written(race, tables or tables_of(race.changes))
+    failure = failure_of(race)
+    if failure is None:  # the application has chosen that answer
+        return Harm(Symptom.SERVER_ERROR, subject)
+    # Which side of a deadlock fails depends on the schedule.
+    locks = [locked_by(order.wanted) for order in failure.lock_orders]
+    changes = race.changes
+    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    return Harm(
+        Symptom.SERVER_ERROR,
+        min(locks, default=subject),
+        changes - expected,
+        expected - changes,
+        rule=Rule.EXCEPTION,
+        former_subject=subject,
+    )

@@ -27,6 +27,8 @@ def ranked(judgment: Judgment, alone: Sequence[RequestRun], intent: Intent) -> J
 def _rule_for(harm: Harm, alone: Sequence[RequestRun], intent: Intent) -> Rule:
     if harm.symptom is Symptom.DUPLICATE_ROWS:  # its rule depends on the statements, and is chosen along with it
         return Rule.LOOKUP if intent is Intent.READ and harm.is_error else harm.rule
+    if harm.rule is Rule.EXCEPTION:
+        return harm.rule
     if not harm.symptom.is_harmful:
         return Rule.NO_LASTING_HARM
     # Any client may repeat a GET, and what else it leaves is mostly a cache.
