@@ -26,7 +26,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--fencepost",
         action="store_true",
-        help="replay the writing requests of the tests on a copy of the database, concurrently and with crashes",
+        help="replay the requests and tasks of the tests on a copy of the database, concurrently and with crashes",
     )
     group.addoption(
         "--fencepost-setting",
@@ -62,6 +62,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="run up to N schedules of each race, and N crashes of each request (default: 4 to 12)",
     )
     group.addoption(
+        "--fencepost-pairs",
+        type=int,
+        metavar="N",
+        help="race up to N pairs of requests from different tests (default: 6, and 1 for every 4 requests)",
+    )
+    group.addoption(
         "--fencepost-max-time",
         type=float,
         metavar="SECONDS",
@@ -91,6 +97,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "fencepost_effects", "functions that --fencepost stubs and counts as effects, as PATH[=RESULT]", type="linelist"
     )
     parser.addini("fencepost_exclude", "patterns of endpoints that --fencepost does not examine", type="linelist")
+    parser.addini("fencepost_exclusive", "patterns of tasks and commands that never run twice at once", type="linelist")
+    parser.addini("fencepost_functions", "functions that --fencepost examines like requests, as PATH", type="linelist")
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
@@ -108,7 +116,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", "fencepost_replay(test, settings=None): run that test first, and replay its requests in this one"
+        "markers", "fencepost_replay(*tests, settings=None): run those first, and replay their requests in this one"
     )
     if not config.getoption("fencepost"):
         _reject_other_options(config)

@@ -4,12 +4,16 @@ import pytest
 
 
 def test_migrations_async_views_isolation_levels_and_several_databases(project):
-    outcome = project("django_migrations").run("--fencepost-setting=isolation_level=SERIALIZABLE")
+    outcome = project("django_migrations").run(
+        "--fencepost-setting=isolation_level=SERIALIZABLE", "--fencepost-pairs=0"
+    )
     assert "8 passed" in outcome.output
     assert outcome.examined == {"POST /join", "POST /visit", "POST /atomic_visit", "POST /rename"}
     assert outcome.report["caveats"] == []
 
-    (finding,) = (finding for finding in outcome.report["findings"] if finding["harmful"])
+    finding, refusal = (finding for finding in outcome.report["findings"] if finding["harmful"])
+    assert (refusal["endpoints"], refusal["rule"]) == (["POST /atomic_visit"], "exception")
+    assert refusal["help"] == "catch the error, and run the whole transaction again"
     assert (finding["endpoints"], finding["symptom"]) == (["POST /visit"], "lost-update")
     assert (finding["location"]["file"], finding["location"]["function"]) == ("club/views.py", "visit")
 

@@ -207,17 +207,15 @@ def test_a_directory_that_the_test_has_removed_is_restored_but_a_file_is_lost(re
 
 
 def test_a_wait_for_a_file_is_an_obstacle(replays, data):
-    def lock(mode):
-        with open(data / "notes", mode) as one, open(data / "notes", mode) as other:
-            fcntl.flock(one, fcntl.LOCK_EX)
-            fcntl.flock(other, fcntl.LOCK_EX)
+    def lock():
+        with open(data / "notes") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
 
     def poll():
         while (data / "notes").exists():
             replays.patches.note_sleep()
 
-    assert replays.run(lambda: lock("r")).obstacle.startswith(f"locks the file {data}/notes without writing it")
-    assert replays.run(lambda: lock("a")).obstacle.startswith(f"waits for a lock on the file {data}/notes")
+    assert replays.run(lock).obstacle.startswith(f"locks the file {data}/notes without writing it")
     assert replays.run(poll).obstacle.startswith(f"waits for the file {data}/notes")
 
 

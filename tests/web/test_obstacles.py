@@ -13,7 +13,7 @@ from fencepost.web.examination.replayer import receive
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import JobState
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.options import Options
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
@@ -64,10 +64,16 @@ def test_a_bug_in_a_fork_is_not_blamed_on_the_request():
 def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path):
     monkeypatch.setattr(Workspace, "copy_for", lambda *_: SimpleNamespace(caveats=[]))
     monkeypatch.setattr(Workspace, "prepare", lambda *_: None)
-    monkeypatch.setattr(Examination, "examine_pair", lambda *_: False)
+
+    def refuse(*_):
+        raise Unstaged("they do not use the same rows")
+
+    monkeypatch.setattr(Examination, "examine_pair", refuse)
+    monkeypatch.setattr(Examiner, "_outage", lambda _: None)
     job = job_for("POST /a", "POST /b")
     (state,) = Examiner(None, tmp_path, Options()).examine(job, list(Channel.pair()), None)
     assert (state.is_examined, obstacles(state.results)) == (False, {})
+    assert state.results.pairs.unstaged == {("POST /a", "POST /b"): "they do not use the same rows"}
 
 
 def test_replays_that_do_less_than_their_tests(project):

@@ -110,7 +110,7 @@ def test_names_are_swapped_before_ids_and_wherever_a_shared_row_has_them():
         rows = rows_of(tables, [ADA, CART, *notes])
         usage = usage_of("SELECT * FROM carts WHERE owner_id = 1", "SELECT * FROM notes", tables=tables)
         swaps = make_twin(rows, usage, ADA, presumably_owns(usage)).swaps
-        found = [swap.columns & {"logins.email", "notes.email", "carts.owner_id"} for swap in swaps]
+        found = [swap.inverse.keys() & {"logins.email", "notes.email", "carts.owner_id"} for swap in swaps]
         return list(filter(None, found))
 
     shared, own = row("notes", 1, "ada@example.com", 7, None), row("notes", 2, "ada@example.com", 7, 1)

@@ -24,9 +24,10 @@ def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(proj
         "uses a database connection that Fencepost cannot redirect to PostgreSQL"
     ]
     assert outcome.report["caveats"] == []
+    assert outcome.symptoms()["POST /serializable"] == {"server-error"}
     lines = {}
     for finding in outcome.report["findings"]:
-        if finding["harmful"]:
+        if finding["harmful"] and finding["endpoints"] != ["POST /serializable"]:
             assert finding["symptom"] == "lost-update"
             location = finding["location"]
             source = (PROJECTS / "sqlalchemy_setups" / location["file"]).read_text().splitlines()
@@ -55,7 +56,10 @@ def test_tests_that_run_on_postgres_with_a_production_isolation_level(project, m
     assert "2 passed" in outcome.output
     assert len(outcome.examined) == 2
     # A serialization failure makes the loser respond 500, unless it happens after the response.
-    assert outcome.symptoms() == {f"{ACCOUNT}/background": {"lost-update"}}
+    assert outcome.symptoms() == {
+        f"{ACCOUNT}/background": {"lost-update"},
+        f"{ACCOUNT}/shared-session": {"server-error"},
+    }
 
 
 def trace_of(*engines):

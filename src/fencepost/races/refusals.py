@@ -100,13 +100,13 @@ def _answered(error: BaseException | None) -> Iterator[BaseException]:
         seen.add(id(error))
         yield error
         pending.append(error.__cause__)
-        if _is_deliberate(error):
+        if is_deliberate(error):
             pending.append(error.__context__)
         if isinstance(error, BaseExceptionGroup):
             pending += error.exceptions
 
 
-def _is_deliberate(error: BaseException) -> bool:
+def is_deliberate(error: BaseException) -> bool:
     """Return whether the exception comes from a ``raise`` statement in the code under test."""
     traceback = error.__traceback__
     if traceback is None:

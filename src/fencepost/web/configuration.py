@@ -9,7 +9,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import usable_cpus
 from fencepost.findings.paths import DEFAULT_RESULTS
-from fencepost.web.options import Budget, Declarations, EndpointFilter, Options, parse_effects
+from fencepost.web.options import Budget, Declarations, EndpointFilter, Options, parse_effects, parse_functions
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.settings import add_secret_settings, parse_settings, shown_value
@@ -26,6 +26,7 @@ def options_of(config: pytest.Config) -> Options:
     return Options(
         processes=_positive(config, "--fencepost-processes") or usable_cpus(),
         budget=Budget(budget, budget) if budget else Budget(),
+        max_pairs=_max_pairs(config),
         max_time_s=_max_time(config),
         endpoints=EndpointFilter(
             only=config.getoption("fencepost_only"),
@@ -33,8 +34,11 @@ def options_of(config: pytest.Config) -> Options:
         ),
         settings=settings,
         effects=parse_effects(config.getini("fencepost_effects")),
+        functions=parse_functions(config.getini("fencepost_functions")),
         declarations=Declarations(
-            logs=config.getini("fencepost_logs"), statistics=config.getini("fencepost_statistics")
+            logs=config.getini("fencepost_logs"),
+            statistics=config.getini("fencepost_statistics"),
+            exclusive=config.getini("fencepost_exclusive"),
         ),
     )
 
@@ -51,6 +55,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},
         endpoints=options.endpoints,
+        functions=options.functions,
         revision=config.getoption("fencepost_changed"),
         arguments=list(_arguments_for_rerun(config)),
     )
@@ -73,6 +78,13 @@ def _positive(config: pytest.Config, option: str) -> int | None:
     if value is not None and value < 1:
         raise ConfigError(f"{option} must be at least 1")
     return value
+
+
+def _max_pairs(config: pytest.Config) -> int | None:
+    count: int | None = config.getoption("fencepost_pairs")
+    if count is not None and count < 0:
+        raise ConfigError("--fencepost-pairs must not be negative")
+    return count
 
 
 def _max_time(config: pytest.Config) -> float:

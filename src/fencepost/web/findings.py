@@ -18,9 +18,11 @@ class Scenario(Enum):
     TWO_USERS = auto()
     """Two users make it at once."""
     PAIR = auto()
-    """It is made at the same time as another request of its test."""
+    """It is made at the same time as a different request."""
+    EARLY_START = auto()
+    """A task that it enqueues starts at once."""
     CRASH = auto()
-    """The server process dies in the middle of it, and the client tries again."""
+    """The server process dies in the middle of it, and the client or the queue tries again."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,8 @@ class Finding:
     endpoints: Sequence[str]
     """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
     test: str
+    other_test: str = ""
+    """That of the other request of a pair, if it is another one."""
     diagnostic: Diagnostic
     """Its location is in the function to fix, and does not depend on the schedule."""
     schedule: Schedule
@@ -50,6 +54,10 @@ class Finding:
     """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
     regression_test: str = ""
     """The source of a module with a test that fails until this is fixed, if there is one."""
+
+    @property
+    def tests(self) -> list[str]:
+        return [self.test, self.other_test] if self.other_test else [self.test]
 
     @property
     def is_exception(self) -> bool:

@@ -4,12 +4,18 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
+from fencepost.web.examination.pairs.footprints import Footprint
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.records import RecordedUnit
-from fencepost.web.results import Results
+from fencepost.web.results import Pair, Results, pair_of
+from fencepost.web.units import Intent
 
 Features = frozenset[Hashable]
 """What a request does, or which two are paired. It is worth examining if no earlier one has done all of that."""
+
+
+def features_of_pair(*requests: RecordedUnit) -> Features:
+    return frozenset({frozenset(request.endpoint for request in requests)})
 
 
 @dataclass(frozen=True)
@@ -21,21 +27,47 @@ class Claim:
     """That of the request which is left out otherwise. None for a pair."""
 
 
+@dataclass(frozen=True)
+class IsKnown:
+    """Asks whether earlier jobs have had all of these features, from whichever process."""
+
+    features: Features
+
+
 @dataclass(frozen=True, kw_only=True)
 class Job:
-    """A request to examine by itself, or two that are to race. A channel to the checkpoint of each is attached."""
+    """A request to examine by itself, or two that are to race. A channel to a branch of each checkpoint is attached.
+
+    If it ``joins_pool``, the channel to the checkpoint itself comes before those.
+    """
 
     requests: Sequence[RecordedUnit]
     followers: Sequence[RecordedUnit] = ()
     """See ``examination.followers``. Their channels come last."""
     features: Features
     is_of_fixture: bool = False
+    is_survey: bool = False
+    """Whether only the footprint is wanted, because the request is another payload for a known endpoint."""
+    is_from_pool: bool = False
     memory_bytes: int = 0
     """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
 
     @property
     def is_pair(self) -> bool:
         return len(self.requests) > 1
+
+    @property
+    def joins_pool(self) -> bool:
+        return not self.is_pair and not self.is_of_fixture and self.requests[0].intent is not Intent.READ
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether its endpoint counts as fully examined without it."""
+        return self.is_survey or self.is_from_pool
+
+    @property
+    def pair(self) -> Pair:
+        return pair_of(*(request.endpoint for request in self.requests))
 
     @property
     def endpoint(self) -> str:
@@ -70,6 +102,11 @@ class Status:
 
 
 @dataclass(frozen=True)
+class TestsEnded:
+    """No more jobs will come, so the last pairs can be chosen."""
+
+
+@dataclass(frozen=True)
 class Collect:
     """Asks for the ``Results`` so far."""
 
@@ -97,13 +134,19 @@ class JobState:
     is_examined: bool = False
     """Whether the first stage has succeeded. If not, another job with the same features takes its place."""
     is_finished: bool = False
+    footprint: Footprint | None = None
 
     def fail(self, job: Job, obstacle: NotExamined) -> None:
         first, *others = job.requests
+        may_fail_run = isinstance(obstacle, InternalFailure | Aborted)
+        is_only_counted = not may_fail_run and (job.is_optional or isinstance(obstacle, Unstaged))
         if others:
+            reason = str(obstacle) if isinstance(obstacle, Unstaged) else f"one of the two {obstacle}"
+            self.results.pairs.unstaged[job.pair] = reason
             # An unsupported stack may be that of the other endpoint, which reports it by itself.
-            kind = type(obstacle) if isinstance(obstacle, InternalFailure | Aborted) else NotExamined
-            obstacle = kind(f"was not raced against {others[0].endpoint}, because one of the two {obstacle}")
-        self.results.endpoint(first.endpoint).add_obstacle(obstacle)
-        self.results.attribute_to(first.test)
+            kind = type(obstacle) if may_fail_run else NotExamined
+            obstacle = kind(f"was not raced against {others[0].endpoint}, because {reason}")
+        if not is_only_counted:
+            self.results.endpoint(first.endpoint).add_obstacle(obstacle)
+            self.results.attribute_to(first.test)
         self.is_finished = True

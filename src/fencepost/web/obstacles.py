@@ -16,6 +16,10 @@ class Unsuitable(NotExamined):
     """There is nothing to replay, or no need to. Unlike any other obstacle, this is no failure of a replay."""
 
 
+class Unstaged(NotExamined):
+    """No rows were found on which two different requests could race. The message is a whole sentence."""
+
+
 class Mismatch(NotExamined):
     """The copy cannot take the rows of the test, or a replay does not do there what its request did."""
 

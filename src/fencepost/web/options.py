@@ -3,11 +3,12 @@
 import ast
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from fencepost.base.errors import ConfigError
-from fencepost.web.records import without_operation
+from fencepost.web.records import RecordedUnit, without_operation
+from fencepost.web.units import Delivery
 
 
 @dataclass(frozen=True)
@@ -22,12 +23,14 @@ class Budget:
 
 @dataclass(frozen=True, kw_only=True)
 class Declarations:
-    """What the user says that nothing depends on. The entries may have the wildcards of a shell."""
+    """What the user says about production. The entries may have the wildcards of a shell."""
 
     logs: Sequence[str] = ()
-    """Tables."""
+    """Tables on which nothing depends."""
     statistics: Sequence[str] = ()
-    """Columns, as ``TABLE.COLUMN``."""
+    """Columns on which nothing depends, as ``TABLE.COLUMN``."""
+    exclusive: Sequence[str] = ()
+    """Endpoints that never run twice at once, as in ``EndpointFilter``."""
 
     def __post_init__(self) -> None:
         for entry in self.logs:
@@ -42,6 +45,11 @@ class Declarations:
 
     def has_statistic(self, table: str, column: str) -> bool:
         return bool(column) and any(fnmatchcase(f"{table}.{column}", entry) for entry in self.statistics)
+
+    def delivery_of(self, recording: RecordedUnit) -> Delivery:
+        if any(_matches(recording.endpoint, pattern) for pattern in self.exclusive):
+            return replace(recording.delivery, may_overlap=False, overlap_rule="it is listed in fencepost_exclusive")
+        return recording.delivery
 
     def unmatched(self, columns: Mapping[str, Sequence[str]]) -> list[str]:
         """Return a caveat for each entry that names none of these tables, or none of their columns."""
@@ -83,6 +91,8 @@ class Options:
     processes: int = 1
     """How many requests are examined at the same time."""
     budget: Budget = field(default_factory=Budget)
+    max_pairs: int | None = None
+    """How many pairs of different requests the pool may choose. By default, that depends on the number of requests."""
     max_time_s: float = math.inf
     """How long pytest may wait for the examination, in total."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
@@ -90,6 +100,8 @@ class Options:
     """What production has but the tests do not, such as ``ATOMIC_REQUESTS``. It applies only to replays."""
     effects: Mapping[str, object] = field(default_factory=dict)
     """The functions that replays stub and count as effects: the result of each by its dotted path."""
+    functions: Sequence[str] = ()
+    """The dotted paths of those that are units of work."""
     declarations: Declarations = field(default_factory=Declarations)
 
 
@@ -98,11 +110,22 @@ def parse_effects(lines: Iterable[str]) -> dict[str, object]:
     effects = {}
     for line in lines:
         path, _, result = (part.strip() for part in line.partition("="))
-        names = path.split(".")
-        if len(names) < 2 or not all(name.isidentifier() for name in names):
+        if not _is_dotted_path(path):
             raise ConfigError(f"invalid entry {line!r} in fencepost_effects; expected a path such as shop.bank.charge")
         try:
             effects[path] = ast.literal_eval(result or "None")
         except (ValueError, SyntaxError, TypeError):
             raise ConfigError(f"invalid result of {path} in fencepost_effects; expected a Python literal") from None
     return effects
+
+
+def parse_functions(lines: Sequence[str]) -> Sequence[str]:
+    for line in lines:
+        if not _is_dotted_path(line):
+            raise ConfigError(f"invalid entry {line!r} in fencepost_functions; expected a path such as shop.jobs.renew")
+    return lines
+
+
+def _is_dotted_path(text: str) -> bool:
+    names = text.split(".")
+    return len(names) > 1 and all(name.isidentifier() for name in names)

@@ -25,10 +25,13 @@ class Exploration:
 
 
 class Competition(StrEnum):
-    """A race that is possible only if Fencepost can arrange the rows for it. The values are public."""
+    """A scenario that takes certain rows, or that the configuration may rule out. The values are public."""
 
     TWO_USERS = "two_users"
     LAST_ONE = "last_one"
+    OVERLAP = "overlap"
+    REDELIVERY = "redelivery"
+    EARLY_START = "early_start"
 
 
 class Skip(NamedTuple):
@@ -101,6 +104,30 @@ class Edits:
         self.reasons_for_all |= other.reasons_for_all
 
 
+Pair = tuple[str, ...]
+"""Two endpoints in alphabetical order, or one with two payloads."""
+
+
+def pair_of(*endpoints: str) -> Pair:
+    return tuple(sorted(set(endpoints)))
+
+
+@dataclass
+class Pairs:
+    """What has become of the different requests whose footprints conflict."""
+
+    raced: set[Pair] = field(default_factory=set)
+    unstaged: dict[Pair, str] = field(default_factory=dict)
+    """Each with the reason. None of them has been raced in a later attempt."""
+    left_out: set[Pair] = field(default_factory=set)
+    """For the budget, or because too many requests came between the two."""
+
+    def add(self, other: "Pairs") -> None:
+        self.raced |= other.raced
+        self.unstaged = {pair: why for pair, why in (other.unstaged | self.unstaged).items() if pair not in self.raced}
+        self.left_out |= other.left_out
+
+
 @dataclass
 class Results:
     """Those of one process, of one test, or of the whole run."""
@@ -120,6 +147,7 @@ class Results:
     excluded: set[str] = field(default_factory=set)
     """The endpoints that the user does not want examined. They are not among the others."""
     edits: Edits = field(default_factory=Edits)
+    pairs: Pairs = field(default_factory=Pairs)
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """Those that fail for some request even without a race or a crash, each with an example."""
@@ -149,5 +177,6 @@ class Results:
         self.has_deselected_tests |= other.has_deselected_tests
         self.excluded |= other.excluded
         self.edits.add(other.edits)
+        self.pairs.add(other.pairs)
         self.checked_invariants |= other.checked_invariants
         self.excused_invariants = other.excused_invariants | self.excused_invariants

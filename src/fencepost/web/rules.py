@@ -43,6 +43,8 @@ class Rule(Enum):
     REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
     ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
     REDIRECT = Rank.NOTE, "both only set the same values and are redirected, where a serial run does not redirect one"
+    UNANSWERED = Rank.NOTE, "two runs of a task or a command both go through, but leave the rows of one"
+    MOCKED_LOCK = Rank.NOTE, "the test has mocked a lock, which may prevent the race in production"
     NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
     LOOKUP = (
         Rank.NOTE,

@@ -15,6 +15,7 @@ from fencepost.web.orms import django_private, sqlalchemy_private
 _ENTRY_POINTS = "fencepost.web.frameworks."
 _VIEW_CALLERS = frozenset(
     {
+        ("fencepost.web.workers.base", "_attempt"),
         ("asyncio.events", "_run"),
         *(("django.core.handlers.base", name) for name in django_private.VIEW_CALLERS),
         ("fastapi.routing", "run_endpoint_function"),
@@ -22,7 +23,10 @@ _VIEW_CALLERS = frozenset(
     }
 )
 """Further out, there is only middleware that has passed the request on."""
-_FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"})
+_FRAMEWORKS = frozenset(
+    {"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"}
+    | {"celery", "click", "django_tasks", "dramatiq", "huey", "rq"}
+)
 _FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", sqlalchemy_private.FLUSH))
 """A listener for all flushes, as for an audit log, has the same lines at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")

@@ -7,6 +7,8 @@ That fails if the application compares what it has loaded with what the request 
 token or an id in a form. A ``Swap`` therefore exchanges the values of the two users, in parameters and in results
 alike. The twin then takes itself for the test's user, and that user for someone else, so it gains no rights. But a key
 outside of the database, as for a lock in a cache, is then the same for both, which is why a swap is the second choice.
+
+A request that runs on the rows of another test is translated in the same way; see ``examination/pairs/alignment.py``.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -21,20 +23,32 @@ ParameterColumns = Mapping[int | str, Sequence[str]]
 
 
 class Swap(dict[str, Mapping[str, str]]):
-    """A ``Translation`` that works both ways for some of its columns."""
+    """A ``Translation`` that is undone in results for some of its columns. There, it permutes the values."""
 
     def __init__(self, translation: Translation, swapped: Translation) -> None:
         super().__init__(translation)
-        self.columns = frozenset(swapped)
-        for column, values in swapped.items():
-            self[column] = {**values, **{twin: original for original, twin in values.items()}}
+        self.update({column: _as_permutation(values) for column, values in swapped.items()})
+        self.inverse = {column: {new: old for old, new in self[column].items()} for column in swapped}
+
+
+def _as_permutation(values: Mapping[str, str]) -> dict[str, str]:
+    """Lead the end of each chain back to its start. No two values may have the same translation."""
+    origins = {new: old for old, new in values.items()}
+    result = dict(values)
+    for end in origins.keys() - values.keys():
+        start = end
+        while start in origins:
+            start = origins[start]
+        result[end] = start
+    return result
 
 
 class Translator:
     def __init__(self, translation: Translation, describe: Callable[[str], ParameterColumns]) -> None:
         self._translation = translation
         self._describe = describe
-        self.swapped_columns: Collection[str] = translation.columns if isinstance(translation, Swap) else ()
+        self._inverse = translation.inverse if isinstance(translation, Swap) else {}
+        self.swapped_columns: Collection[str] = self._inverse.keys()
         self._originals = {original for values in translation.values() for original in values}
 
     def parameters(self, sql: str, parameters: Any) -> Any:
@@ -48,20 +62,13 @@ class Translator:
 
     def value(self, columns: Iterable[str], value: object) -> object:
         """Return what the twin has in place of a value of one of these columns. The type stays the same."""
-        if isinstance(value, list):
-            return [self.value(columns, each) for each in value]
-        text = _text(value)
-        for column in columns:
-            if text is not None and (twin := self._translation.get(column, {}).get(text)):
-                return twin if isinstance(value, str) else _like(value, twin)
-        return value
+        return _look_up(self._translation, columns, value)
 
     def row(self, row: Sequence[object], describe: Callable[[], Sequence[Sequence[str]]]) -> Sequence[object]:
         """Return a row of a result as the twin sees it. ``describe`` returns the columns behind each value."""
         if not any(map(self._may_change, row)):
             return row
-        swapped = [[column for column in columns if column in self.swapped_columns] for columns in describe()]
-        return tuple(map(self.value, swapped, row))
+        return tuple(_look_up(self._inverse, columns, value) for columns, value in zip(describe(), row, strict=False))
 
     def _translated(self, sql: str, parameters: dict[Any, object]) -> dict[Any, object]:
         if not any(map(self._may_change, parameters.values())):
@@ -71,6 +78,16 @@ class Translator:
 
     def _may_change(self, value: object) -> bool:
         return any(map(self._may_change, value)) if isinstance(value, list) else _text(value) in self._originals
+
+
+def _look_up(translation: Translation, columns: Iterable[str], value: object) -> object:
+    if isinstance(value, list):
+        return [_look_up(translation, columns, each) for each in value]
+    text = _text(value)
+    for column in columns:
+        if text is not None and (twin := translation.get(column, {}).get(text)):
+            return twin if isinstance(value, str) else _like(value, twin)
+    return value
 
 
 def _text(value: object) -> str | None:

@@ -24,6 +24,11 @@ class UnitKind(StrEnum):
     FUNCTION = "function"
 
     @property
+    def noun(self) -> str:
+        """For one execution."""
+        return "request" if self is UnitKind.REQUEST else "run"
+
+    @property
     def has_caller(self) -> bool:
         """Whether somebody acts on the answer."""
         return self in (UnitKind.REQUEST, UnitKind.FUNCTION)
@@ -112,6 +117,7 @@ class Delivery:
     overlap_rule: str = ""
     retry: Retry = Retry.BY_USER
     retry_rule: str = ""
+    """Why it is run again after its process was killed, or why not."""
 
 
 @dataclass(frozen=True)
@@ -121,6 +127,8 @@ class Production:
     settings: Mapping[str, object]
     commit_injected: Callable[[], Awaitable[None]]
     """For a framework whose tests replace the dependency that commits."""
+    wait_for_retry: Callable[[], object] = lambda: None
+    """Gives the other replay a turn, as the delay of a queue would."""
 
 
 class Unit(Protocol):

@@ -25,13 +25,17 @@ from fencepost.web.replay.messages import (
     EffectKind,
     Executing,
     FileFailure,
+    InjectedError,
+    MockedLock,
+    QueuedTask,
     RedisPacket,
     Responded,
+    Retrying,
     Sleeping,
     Translating,
 )
 from fencepost.web.translation import Translation
-from fencepost.web.units import Ending, Outcome
+from fencepost.web.units import Ending, Outcome, Retry
 
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
@@ -45,6 +49,10 @@ The scheduler lets it get this far only if no other replay can release the lock.
 CACHE_REGION = "(cache)"
 _TIMED_OUT = Outcome(Ending.FAILED, "no answer", verb="gives", error="waits for a lock that is never released")
 
+_Question = (
+    Executing | Effect | CacheAccess | CacheChange | MockedLock | RedisPacket | Retrying | Sleeping | Translating
+)
+
 
 @dataclass(frozen=True)
 class ActorPart:
@@ -52,13 +60,15 @@ class ActorPart:
 
     replayer: Replayer
     crashes_after: int | None = None
-    """The number of steps after which its process dies."""
+    """The number of steps after which its process dies, or it gets an exception if only that makes it run again."""
     delay_s: float = 0
     """How much later than in the test it happens."""
     translation: Translation = field(default_factory=dict, hash=False)
     """Unless it is empty, the request is that of a twin of the test's user."""
     checks_invariants: bool = False
     """Whether it does that in place of the request."""
+    task: QueuedTask | None = None
+    """One that the request enqueues when it runs by itself, if this part runs that in its place."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +84,7 @@ class Served:
     """None after a crash."""
     violations: Violations = field(default_factory=dict, compare=False, repr=False)
     """Only for a check of the invariants."""
+    mocked_locks: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
 
     @property
     def has_failed(self) -> bool:
@@ -88,6 +99,8 @@ class SharedState:
     cache: dict[CacheKey, CacheEntry] = field(default_factory=dict)
     """The entries that have changed."""
     redis: SharedKeys = field(default_factory=SharedKeys)
+    tasks: dict[str, bytes] = field(default_factory=dict)
+    """The first one of each name that has been enqueued."""
     begun: int = 0
     """How many replays have begun."""
     ended: int = 0
@@ -108,6 +121,9 @@ class Relay:
         self._has_tried_in_vain = False
         """Whether the last message has used a cache or Redis, and has changed nothing."""
         self._polls = 0
+        self._retry = part.replayer.recording.delivery.retry
+        self._has_injected_error = False
+        self._mocked_locks: set[str] = set()
         self._violations: Violations = {}
         self._previous: object = None
         self._ended_before = shared.ended
@@ -125,6 +141,7 @@ class Relay:
             logins=len(self._effects) - len(effects),
             response=response,
             violations=self._violations,
+            mocked_locks=frozenset(self._mocked_locks),
         )
 
     def _begin(self) -> None:
@@ -135,7 +152,9 @@ class Relay:
     def _relay(self) -> Outcome | None:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
-        with part.replayer.replay(elapsed_s, part.translation, checks_invariants=part.checks_invariants) as channel:
+        task = self._take_task()
+        replay = part.replayer.replay(elapsed_s, part.translation, checks_invariants=part.checks_invariants, task=task)
+        with replay as channel:
             while True:
                 message = receive(channel)
                 if isinstance(message, Responded):
@@ -143,12 +162,21 @@ class Relay:
                     if message.file_failure is not None:
                         self._require_own_fault(message.file_failure)
                     self._violations = message.violations
-                    return message.outcome
+                    is_unacknowledged = self._retry is Retry.AFTER_KILL and self._has_reached_crash_point
+                    return None if is_unacknowledged else message.outcome
                 if isinstance(message, Crash):
                     self._expire_cache_entries()
                     self._redis.expire_keys()
                     return _TIMED_OUT if self._polls > MAX_POLLS else None
-                channel.send(Crash() if self._is_time_to_crash(message) else self._handle(message))
+                channel.send(self._fault(message) or self._handle(message))
+
+    def _take_task(self) -> bytes | None:
+        """Its arguments may be random, so take those of this execution if the request has got that far."""
+        task = self._part.task
+        if task is None:
+            return None
+        self._take_step("takes the task from the queue", ())
+        return self._shared.tasks.get(task.name, task.message)
 
     def _require_own_fault(self, failure: FileFailure) -> None:
         """Give up if a replay may have failed only because of its test, or because of a race in the files.
@@ -161,17 +189,25 @@ class Relay:
         if has_overlapped:
             raise NotExamined(f"collides with another request in {failure.path}, and races in files are not explored")
 
-    def _is_time_to_crash(self, message: object) -> bool:
-        if self._polls > MAX_POLLS:
-            return True
+    @property
+    def _has_reached_crash_point(self) -> bool:
         limit = self._part.crashes_after
-        if limit is None or self._actor.step_count < limit or isinstance(message, CacheChange):
-            return False
-        return not (isinstance(message, RedisPacket) and is_timeout_set_by_library(message))
+        return limit is not None and self._actor.step_count >= limit
 
-    def _handle(
-        self, message: Executing | Effect | CacheAccess | CacheChange | RedisPacket | Sleeping | Translating
-    ) -> object:
+    def _fault(self, message: object) -> Crash | InjectedError | None:
+        """After an exception, the replay is ended where its queue would retry it. If it gets there, it has crashed."""
+        if self._polls > MAX_POLLS:
+            return Crash()
+        if self._has_injected_error:
+            return Crash() if isinstance(message, Retrying) else None
+        if not self._has_reached_crash_point or isinstance(message, CacheChange):
+            return None
+        if self._retry is Retry.AFTER_EXCEPTION:
+            self._has_injected_error = isinstance(message, Executing | Effect)
+            return InjectedError("the connection was lost") if self._has_injected_error else None
+        return None if isinstance(message, RedisPacket) and is_timeout_set_by_library(message) else Crash()
+
+    def _handle(self, message: _Question) -> object:
         """Return the reply."""
         actor = self._actor
         previous = self._previous
@@ -185,8 +221,9 @@ class Relay:
             case Translating():
                 return parameter_columns(message.sql)
             case Effect():
-                self._take_step(str(message.call), message.stack, details=message)
-                self._effects.append(message)
+                self._take_effect(message)
+            case MockedLock():
+                self._mocked_locks.add(message.name)
             case CacheAccess():
                 self._access_cache(message, previous)
                 return self._shared.cache
@@ -194,10 +231,9 @@ class Relay:
                 self._change_cache(message.entries)
             case RedisPacket():
                 return self._use_redis(message)
-            case Sleeping():
+            case Sleeping() | Retrying():
                 actor.note_sleep()
-                if had_tried_in_vain:
-                    self._polls += 1
+                self._polls += had_tried_in_vain
                 return had_tried_in_vain
             case _:
                 assert_never(message)
@@ -208,10 +244,16 @@ class Relay:
         with self._actor.step(text):
             self._actor.respond(Response(details=details))
 
+    def _take_effect(self, effect: Effect) -> None:
+        self._take_step(str(effect.call), effect.stack, details=effect)
+        self._effects.append(effect)
+        if effect.task is not None:
+            self._shared.tasks.setdefault(*effect.task)
+
     def _access_cache(self, access: CacheAccess, previous: object) -> None:
         if not continues_memoization(access, previous):
             # The first word must be the same in all executions, and a key may be random.
-            self._take_step(" ".join([f"cache.{access.operation}", *map(repr, access.keys)]), access.stack)
+            self._take_step(" ".join([f"{access.owner}.{access.operation}", *map(repr, access.keys)]), access.stack)
         regions = [Region.of(CACHE_REGION, location=access.location, key=key) for key in access.keys]
         regions = regions or [Region.of(CACHE_REGION, location=access.location)]
         self._actor.touch(_cache_access(region, writes=not access.keys) for region in regions)

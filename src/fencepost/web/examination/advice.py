@@ -30,6 +30,7 @@ _STALE_DESPITE_LOCK = (
 )
 _WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
 _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
+_IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
 _FOR_CONFLICTS = {
     Conflict.DUPLICATE_KEY: (
         "write within {savepoint}, catch the IntegrityError, and continue as if the other one had finished first"
@@ -67,10 +68,18 @@ def advice_for_failure(failure: Failure, orm: OrmName) -> str:
     return _FOR_CONFLICTS[failure.conflict].format(savepoint=savepoint)
 
 
+def advice_for_early_start(orm: OrmName) -> str:
+    means = ", with transaction.on_commit()" if orm is OrmName.DJANGO else ""
+    return f"enqueue the task only after the last write has been committed{means}"
+
+
 def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] | None, orm: OrmName) -> str:
     harm = crash.harm
     if harm.subject == THE_CACHE:
         return "give the entry in the cache, or the key in Redis, a timeout"
+    is_repeated = harm.symptom in (Symptom.APPLIED_TWICE, Symptom.LEFTOVERS)
+    if is_repeated and crash.parts[0].replayer.recording.delivery.retry.is_automatic:
+        return _IDEMPOTENT
     if harm.symptom is Symptom.MAIL_TWICE:
         kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
     advice = remedy_for(kind, _LAYERS[orm], trigger=Trigger.KILL, effect=f"`{harm.subject}`")

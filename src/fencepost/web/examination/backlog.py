@@ -8,6 +8,7 @@ Invariants
 - A job stays with the examiner that has begun it, which has its testbed.
 - Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
+- Pairs from different tests are jobs too. The ``Pool`` chooses them, and has its own bound on memory.
 - Which jobs are examined, and how, does not depend on any timing, unless the time that the user allows runs out.
 - From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
 """
@@ -18,12 +19,15 @@ import time
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 
 from fencepost.web.channel import Channel
 from fencepost.web.examination.claims import Claims, Need
-from fencepost.web.jobs import Await, Claim, Goal, Job, JobState, Status
+from fencepost.web.examination.pairs.pool import Choice, Member, Pool
+from fencepost.web.jobs import Await, Claim, Features, Goal, Job, JobState, Status, features_of_pair
 from fencepost.web.obstacles import Unsuitable
 from fencepost.web.options import Options
+from fencepost.web.replay.checkpoint import branch_of
 from fencepost.web.results import Results
 
 MAX_JOBS = 64
@@ -73,6 +77,10 @@ class Backlog:
         self._closed: dict[int, Results] = {}
         self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
         """By endpoint, the features of the requests that were left out because others had those."""
+        self._pool = Pool(options.max_pairs)
+        self._newcomers: dict[int, Member] = {}
+        """By the number of its job, each request that is still to join the pool."""
+        self._have_tests_ended = False
         self._numbers = 0
         self._stages = 0
 
@@ -87,15 +95,24 @@ class Backlog:
                 self._passed_over[claim.endpoint] |= claim.features
             return is_open
 
+    def is_known(self, features: Features) -> bool:
+        with self._changed:
+            return self._claims.is_known(features)
+
     def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         with self._changed:
-            self._numbers += 1
-            self._claims.add(self._numbers, job.features)
-            self._open.append(OpenJob(self._numbers, job, checkpoints))
-            self._remove_needless()
-            if self._patience.has_run_out:
-                self._make_room()
-            self._changed.notify_all()
+            if job.joins_pool and checkpoints:
+                own, *checkpoints = checkpoints
+                self._newcomers[self._numbers + 1] = Member(job.requests[0], own, job.memory_bytes, job.is_survey)
+            if job.is_pair:
+                self._pool.exclude(job.pair)
+            self._open_job(job, checkpoints)
+            self._update()
+
+    def note_end_of_tests(self) -> None:
+        with self._changed:
+            self._have_tests_ended = True
+            self._update()
 
     def take(self, examiner: int) -> OpenJob:
         """Wait for a job whose next stage this examiner is to run, or that it is to abandon. Then call ``put_back``."""
@@ -113,12 +130,13 @@ class Backlog:
             taken.state = state
             if not taken.stages:
                 self._claims.settle(taken.number, taken.job.features, is_examined=state.is_examined)
+                if taken.number in self._newcomers:
+                    self._newcomers[taken.number].footprint = state.footprint
             taken.stages += 1
             self._stages += 1
             if state.is_finished or taken.is_dropped:
                 self._close(taken)
-            self._remove_needless()
-            self._changed.notify_all()
+            self._update()
 
     def wait(self, request: Await) -> Status:
         def is_reached() -> bool:
@@ -144,11 +162,40 @@ class Backlog:
             by_job = self._closed | {each.number: self._results_of(each) for each in self._open}
             for number in sorted(by_job):
                 results.add(by_job[number])
+            results.pairs.left_out |= self._pool.left_out
             results.is_out_of_time = bool(results.unfinished) and self._patience.has_run_out
             for name, features in self._passed_over.items():
                 if self._claims.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
             return results
+
+    def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
+        self._numbers += 1
+        self._claims.add(self._numbers, job.features)
+        self._open.append(OpenJob(self._numbers, job, checkpoints))
+
+    def _update(self) -> None:
+        self._remove_needless()
+        for members in self._new_pairs():
+            requests = [member.recording for member in members]
+            size = sum(member.memory_bytes for member in members)
+            job = Job(requests=requests, features=features_of_pair(*requests), is_from_pool=True, memory_bytes=size)
+            self._open_job(job, [branch_of(member.checkpoint) for member in members])
+        if self._patience.has_run_out:
+            self._make_room()
+        self._changed.notify_all()
+
+    def _new_pairs(self) -> Iterator[Choice]:
+        """The requests join the pool in the order of their jobs, each once its first stage has ended."""
+        unbegun = {each.number for each in self._open if not each.stages}
+        for number in list(takewhile(lambda number: number not in unbegun, self._newcomers)):
+            member = self._newcomers.pop(number)
+            if member.footprint is None:
+                member.checkpoint.close()
+            else:
+                yield from self._pool.add(member)
+        if self._have_tests_ended and not self._newcomers:
+            yield from self._pool.drain()
 
     def _need_for(self, open_job: OpenJob) -> Need:
         return self._claims.need_for(open_job.number, open_job.job.features)
@@ -167,7 +214,7 @@ class Backlog:
             if open_job.examiner is None and self._need_for(open_job) is Need.NEEDLESS:
                 self._open.remove(open_job)
                 open_job.close_checkpoints()
-                if not open_job.job.is_pair:
+                if not (open_job.job.is_pair or open_job.job.is_survey):
                     self._passed_over[open_job.job.endpoint] |= open_job.job.features
 
     def _make_room(self) -> None:
@@ -188,7 +235,11 @@ class Backlog:
     def _results_of(self, open_job: OpenJob) -> Results:
         results = Results()
         results.add(open_job.state.results)
-        if not open_job.state.is_finished and (open_job.stages or self._need_for(open_job) is Need.NEEDED):
+        if open_job.state.is_finished or not (open_job.stages or self._need_for(open_job) is Need.NEEDED):
+            return results
+        if open_job.job.is_from_pool:
+            results.pairs.left_out.add(open_job.job.pair)
+        elif not open_job.job.is_survey:
             results.unfinished = 1
             reason = CUT_SHORT if open_job.stages or open_job.job.is_pair else NOT_REACHED
             results.endpoint(open_job.job.endpoint).add_obstacle(Unsuitable(reason))

@@ -17,6 +17,9 @@ NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 _TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
 _RANDOM = re.compile(r"<new>|<volatile>")
+_STRING = re.compile(r"'(?:[^']|'')*'")
+_SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
+_ASSIGNED = re.compile(r'(\w+)"?\s*=')
 
 
 class ChangeType(StrEnum):
@@ -85,6 +88,11 @@ def without_times(changes: Changes) -> Changes:
 
 def distance(one: Changes, other: Changes) -> int:
     return ((one - other) + (other - one)).total()
+
+
+def assigned_columns(sql: str) -> set[str]:
+    """Return the names of those to which an UPDATE or an upsert assigns."""
+    return {name for clause in _SET_CLAUSE.findall(_STRING.sub("''", sql)) for name in _ASSIGNED.findall(clause)}
 
 
 def is_random(text: str) -> bool:

@@ -33,6 +33,9 @@ class Claims:
         """Return whether another job with these features may turn out to be needed."""
         return any(len(self._claimants[feature]) < MAX_ATTEMPTS for feature in features - self._examined)
 
+    def is_known(self, features: Features) -> bool:
+        return all(feature in self._examined or self._claimants[feature] for feature in features)
+
     def add(self, number: int, features: Features) -> None:
         for feature in features - self._examined:
             if len(self._claimants[feature]) < MAX_ATTEMPTS:

@@ -1,4 +1,4 @@
-"""Kills a replay after each of its commits and effects, and lets the client try again."""
+"""Kills a replay after each of its commits and effects, and lets the client or the queue try again."""
 
 from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -13,6 +13,7 @@ from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.results import Exploration
 from fencepost.web.rules import Rule
+from fencepost.web.units import Retry
 
 LEASE_S = 3600
 """What a crashed request has reserved may be freed by a timeout. The client is patient enough to wait this long."""
@@ -39,7 +40,7 @@ def explore_crashes(
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
     crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
-    points = list(crash_points(once))
+    points = list(crash_points(once, part.replayer.recording.delivery.retry))
     with testbed.surviving_obstacle([part]):
         for steps in _spread(points, budget):
             crashing = replace(part, crashes_after=steps)
@@ -58,10 +59,10 @@ def explore_crashes(
     )
 
 
-def crash_points(run: RequestRun) -> Iterator[int]:
+def crash_points(run: RequestRun, retry: Retry) -> Iterator[int]:
     """Yield the numbers of steps after which something has happened for good, while more is still to come.
 
-    In a loop, only the first round counts.
+    If a task is acknowledged after it has run, that is always still to come. In a loop, only the first round counts.
     """
     lasting: dict[int, Hashable] = {}
     for statement in run.statements:
@@ -75,12 +76,18 @@ def crash_points(run: RequestRun) -> Iterator[int]:
         if is_effect or CACHED_FOR_GOOD in action.marks:
             lasting[index] = action.request
             has_cache_lock |= not is_effect
-    indexes = sorted(lasting) if has_cache_lock else sorted(lasting)[:-1]  # such a lock is still to be released
+    includes_last = has_cache_lock or retry is Retry.AFTER_KILL  # such a lock is still to be released
+    indexes = sorted(lasting) if includes_last else sorted(lasting)[:-1]
     seen = set()
     for index in indexes:
         if lasting[index] not in seen:
             seen.add(lasting[index])
             yield index + 1
+
+
+def correct_after_crash(part: ActorPart) -> list[list[ActorPart]]:
+    """Return the serial runs whose outcome a crash and its retry may have."""
+    return [[part]] if part.replayer.recording.delivery.retry.is_automatic else [[part], [part, part]]
 
 
 def _spread(points: Sequence[int], count: int) -> Sequence[int]:
@@ -127,7 +134,7 @@ def _with_follower(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
     if harm.is_error or not (harm.extra or harm.missing):
         return crash
     part = ActorPart(crash.parts[0].replayer)
-    breakage = followers.broken_by(crash.run.testbed, crash.parts, (), [[part], [part, part]])
+    breakage = followers.broken_by(crash.run.testbed, crash.parts, (), correct_after_crash(part))
     if breakage is None:
         return crash
     harm = replace(as_broken(harm, crash.run), follower=breakage.endpoint)

@@ -78,15 +78,20 @@ class Examiner:
         followers = Followers(replayers[len(job.requests) :], lambda replayer: workspace.prepare(replayer, copy))
         examination = Examination(copy, self.options, state.results, followers)
         if others:
-            state.is_examined = examination.examine_pair(first, *others)
+            examination.examine_pair(first, *others)
+            state.is_examined = True
             return
+        if job.is_survey:
+            state.footprint = examination.survey(first)
+            return  # it does not count as examined, so that a few more payloads get a turn
         for _ in examination.examine(first):
             state.is_examined = True
+            state.footprint = examination.footprint
             yield
             workspace.copy_for(first)  # another job may have chosen another isolation level
 
     def _presentable(self, state: JobState, job: Job) -> JobState:
-        if any(endpoint.obstacles for endpoint in state.results.endpoints.values()):
+        if state.results.pairs.unstaged or any(endpoint.obstacles for endpoint in state.results.endpoints.values()):
             _conceal_secrets(state.results, job)
             if outage := self._outage():
                 _blame_server(state.results, outage)
@@ -109,6 +114,8 @@ def _conceal_secrets(results: Results, job: Job) -> None:
     for endpoint in results.endpoints.values():
         for obstacle in endpoint.obstacles:
             obstacle.args = (secrets.conceal(str(obstacle)),)
+    unstaged = results.pairs.unstaged
+    unstaged.update({pair: secrets.conceal(reason) for pair, reason in unstaged.items()})
 
 
 def _blame_server(results: Results, outage: str) -> None:

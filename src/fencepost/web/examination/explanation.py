@@ -1,6 +1,6 @@
 """Puts a harmful race or crash into words."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.base.text import counted
@@ -11,12 +11,23 @@ from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
-from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.web.examination.actors import ActorPart
-from fencepost.web.examination.advice import advice_for_crash, advice_for_failure, advice_for_race
+from fencepost.web.examination.advice import (
+    advice_for_crash,
+    advice_for_early_start,
+    advice_for_failure,
+    advice_for_race,
+)
 from fencepost.web.examination.changes import ChangeType, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
-from fencepost.web.examination.failures import Conflict, Failure, failure_of, locked_by
+from fencepost.web.examination.early_starts import EarlyTask, unseen_writes
+from fencepost.web.examination.failures import failure_of
+from fencepost.web.examination.headlines import (
+    actors_of_race,
+    headline_of_crash,
+    headline_of_early_start,
+    headline_of_race,
+)
 from fencepost.web.examination.places import (
     Place,
     ReadWindow,
@@ -24,48 +35,20 @@ from fencepost.web.examination.places import (
     first_write,
     place_of_crash,
     place_of_deadlock,
+    place_of_early_start,
     place_of_race,
     steps_around,
 )
 from fencepost.web.examination.races import HarmfulRace
+from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.findings import Finding, FormerIdentity, Scenario
 from fencepost.web.records import SESSION_TABLES, RecordedUnit
 from fencepost.web.rules import Rule
+from fencepost.web.units import Delivery, Retry, UnitKind
 
-_RACES = {
-    Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
-    Scenario.TWO_USERS: "if two users send {0} at once",
-    Scenario.PAIR: "if {0} and {1} run at once",
-}
-_RACE_SYMPTOMS = {
-    Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
-    Symptom.BROKEN: "{endpoint} is broken from then on",
-    Symptom.ACCEPTED_TWICE: "both requests are accepted where only one should be",
-    Symptom.EFFECT_TWICE: "`{subject}` happens too often",
-    Symptom.LOST_UPDATE: "an update of {subject} is lost",
-    Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",
-    Symptom.HALF_DONE: "one request fails, but still changes {subject}",
-    Symptom.NOT_SERIALIZABLE: "{subject} ends up with different data than if the requests run one after the other",
-    Symptom.EFFECT_LOST: "`{subject}` happens too rarely",
-    Symptom.MAIL_TWICE: "a mail is sent twice",
-    Symptom.DUPLICATE_ROWS: "{subject} gets a duplicate row",
-    Symptom.LEFTOVERS: "the request that fails leaves rows in {subject}",
-    Symptom.SERVER_ERROR: "one request fails with a server error, but the data stays intact",
-}
-_CRASH_SYMPTOMS = {
-    Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
-    Symptom.BROKEN: "{endpoint} is broken from then on",
-    Symptom.EFFECT_TWICE: "the retry repeats `{subject}`",
-    Symptom.APPLIED_TWICE: "the retry applies a change to {subject} again",
-    Symptom.HALF_DONE: "its write to {subject} is missing, even after a retry",
-    Symptom.EFFECT_BEFORE_COMMIT: "`{subject}` has happened for a transaction that never commits",
-    Symptom.EFFECT_LOST: "`{subject}` never happens, even after a retry",
-    Symptom.MAIL_TWICE: "the retry sends a mail again",
-    Symptom.LEFTOVERS: "it leaves rows in {subject} that the retry does not reuse",
-}
 # A request that fails has told its client, so it has not swallowed the error.
 _UNHELPFUL = frozenset({Anomaly.UNKNOWN, Anomaly.SWALLOWED_ERROR})
 _AFTER_STALE_CHECK = (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE, Symptom.DUPLICATE_ROWS)
@@ -103,7 +86,6 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     """Call it while the testbed is still set, since it takes a few runs to find the stale read."""
     harm, run = race.harm, race.run
     recordings = [part.replayer.recording for part in parts]
-    endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
     failure = failure_of(run) if harm.rule is Rule.EXCEPTION else None
     lock_orders = failure.lock_orders if failure else ()
     window = None if lock_orders else find_window(race, scenario, parts)
@@ -112,11 +94,6 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     evidence |= {statement.began for order in lock_orders for statement in order}
-    if scenario is Scenario.PAIR:
-        actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
-    else:
-        actors = [f"{'user' if scenario is Scenario.TWO_USERS else 'request'} {name}" for name in ACTOR_NAMES[:2]]
-    symptom = _describe_failure(failure) if failure else _describe(harm, _RACE_SYMPTOMS)
     if failure:
         advice = advice_for_failure(failure, recordings[0].orm)
     else:
@@ -124,16 +101,17 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.CONCURRENCY,
-        message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
+        message=headline_of_race(harm, failure, scenario, recordings),
         location=place.location,
         excerpts=place.excerpts,
-        actors=actors,
+        actors=actors_of_race(scenario, recordings),
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference_of_race(race),
         notes=[
             *_notes_on_invariant(run.violations.get(harm.invariant)),
             *_notes_on_cause(kind, conclusion),
             *_notes_on_place(place),
+            *_notes_on_overlap(*recordings),
         ],
         help=advice,
     )
@@ -143,7 +121,6 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
 
 def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     harm, run = crash.harm, crash.run
-    symptom = _describe(harm, _CRASH_SYMPTOMS)
     kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
     reference = crash.reference or (crash.twice if harm.symptom is Symptom.BROKEN else crash.once)
     steps = steps_around(crash)
@@ -151,35 +128,63 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.KILL,
-        message=f"if the server crashes during {recording.endpoint}, {symptom}",
+        message=headline_of_crash(harm, recording),
         location=place.location,
         excerpts=place.excerpts,
-        actors=["request", "retry"],
-        timeline=RequestTimeline(run).entries(crash_evidence(run) | _about(harm, run)),
+        actors=[recording.kind.value, "retry"],
+        timeline=RequestTimeline(run, recording.delivery.retry).entries(crash_evidence(run) | _about(harm, run)),
         difference=_difference(harm, run, reference, "a run without a crash"),
-        notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place),
+        notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place) + _notes_on_retry(recording.delivery),
         help=advice_for_crash(crash, kind, steps, recording.orm),
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
     return replace(finding, former=_former_identity(harm, [crash.once, run]))
 
 
-def _describe(harm: Harm, texts: Mapping[Symptom, str]) -> str:
-    endpoint = harm.follower or "the endpoint"
-    return texts[harm.symptom].format(subject=harm.subject, invariant=harm.invariant, endpoint=endpoint)
+def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedUnit) -> Finding:
+    """The line to fix is the one that enqueues the task."""
+    harm, run = race.harm, race.run
+    outcome = run.results[1].response
+    error = outcome.error if outcome and harm.symptom is Symptom.SERVER_ERROR else ""
+    place = place_of_early_start(task, race.baseline.alone[0])
+    reads = [each.began for each in run.statements if each.actor == 1 and each.effects.regions]
+    evidence = {task.steps - 1, *(reads[-1:] if error else reads[:1]), *_about(harm, run)}
+    evidence |= {each.began for each in unseen_writes(task, run)[:1]}
+    diagnostic = Diagnostic(
+        kind=Kind.RACE_CONDITION,
+        trigger=Trigger.CONCURRENCY,
+        message=headline_of_early_start(harm, error, task.queued.name, recording),
+        location=place.location,
+        excerpts=place.excerpts,
+        actors=[recording.kind.value, "enqueued task"],
+        timeline=RequestTimeline(run).entries(evidence),
+        difference=_difference(harm, run, race.baseline.serial[0], "a later start"),
+        notes=[
+            *_notes_on_invariant(run.violations.get(harm.invariant)),
+            "a worker may start a task as soon as it is in the queue, and does not see what is not committed",
+        ],
+        help=advice_for_early_start(recording.orm),
+    )
+    return _finding(harm, Scenario.EARLY_START, [recording], diagnostic, [run, *race.baseline.serial])
 
 
-def _describe_failure(failure: Failure) -> str:
-    if failure.lock_orders:
-        orders = [(locked_by(held), locked_by(wanted)) for held, wanted in failure.lock_orders]
-        if orders[0] == orders[1]:
-            return f"they deadlock, since they lock rows of {orders[0][0]} in opposite orders"
-        sides = [f"{name} locks {held} and then {wanted}" for name, (held, wanted) in zip("AB", orders, strict=True)]
-        return f"they deadlock: {', but '.join(sides)}"
-    if failure.conflict is Conflict.DEADLOCK:
-        return f"they deadlock, and one fails with {failure.exception}"
-    constraint = f" on the constraint {failure.constraint}" if failure.constraint else ""
-    return f"one fails with {failure.exception}{constraint}"
+def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replayer) -> Finding:
+    ours, theirs = "AB" if parts[0].replayer is host else "BA"
+    note = f"this ran on the rows that {ours} has found in {host.recording.test}, which stood for those of {theirs}"
+    return replace(finding, diagnostic=replace(finding.diagnostic, notes=[*finding.diagnostic.notes, note]))
+
+
+def _notes_on_overlap(first: RecordedUnit, second: RecordedUnit) -> list[str]:
+    rule = first.delivery.overlap_rule
+    if not rule or first.endpoint != second.endpoint:
+        return []
+    return [f"{rule}; if this one never overlaps, add `{first.endpoint}` to the ini option fencepost_exclusive"]
+
+
+def _notes_on_retry(delivery: Delivery) -> list[str]:
+    if delivery.retry is Retry.AFTER_EXCEPTION:
+        return ["the task is retried after an exception of any type, such as that of a lost connection"]
+    return [delivery.retry_rule] if delivery.retry_rule else []
 
 
 def _notes_on_invariant(complaint: str | None) -> list[str]:
@@ -214,6 +219,7 @@ def _finding(
         rule=harm.rule,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
+        other_test=next((each.test for each in recordings if each.test != recordings[0].test), ""),
         diagnostic=secrets.conceal_in(diagnostic).printable(),
         schedule=run.execution.schedule,
     )
@@ -253,20 +259,25 @@ def _difference_of_race(race: HarmfulRace) -> Difference | None:
     harm, run, baseline = race.harm, race.run, race.baseline
     without = "a run without the race"
     reference = race.reference or baseline.nearest(run.changes)
-    if harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
+    is_request = baseline.recording.kind is UnitKind.REQUEST
+    if is_request and harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
         return Difference(
             "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
         )
     if harm.is_only_in_responses and baseline.accepts_too_many(run):
         refusal = "another answer to the second one, which then writes nothing"
-        return Difference("both requests get", "the answer of a success", f"{without} gives", (refusal,))
+        return Difference(
+            f"both {baseline.recording.kind.noun}s get", "the answer of a success", f"{without} gives", (refusal,)
+        )
     return _difference(harm, run, reference, without)
 
 
 def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
     """Name the one thing that shows the harm best."""
     if harm.symptom is Symptom.BROKEN:
-        return Difference("the last request gets", run.outlines[-1], f"{without} gets", (reference.outlines[-1],))
+        is_response = all(each.results[-1].response and each.results[-1].response.verb for each in (run, reference))
+        subject, other = ("the last request gets", f"{without} gets") if is_response else ("the last run", without)
+        return Difference(subject, run.outlines[-1], other, (reference.outlines[-1],))
     if harm.effect is not None:
         actual, expected = (
             counted(sum(result.effect_names.count(harm.subject) for result in each.results), "time")

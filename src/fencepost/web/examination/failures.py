@@ -47,6 +47,8 @@ class Failure:
     """The name of its class."""
     conflict: Conflict
     constraint: str = ""
+    is_consequence: bool = False
+    """Whether the application has caught the error of the database, and has then failed in another way."""
     lock_orders: tuple[LockOrder, ...] = ()
     """That of each actor, if they deadlock on locks that their statements name."""
 
@@ -71,12 +73,12 @@ def _failure(run: RequestRun, actor: int, error: str) -> Failure:
     refused = [each for each in run.statements if each.actor == actor and each.response.error]
     if not refused:
         return Failure(actor, exception, Conflict.STALE_ROW)
-    first = refused[0]  # the later ones only find the transaction aborted
-    cause = next((each for each in reversed(refused) if str(each.response.error) in error), first)
+    raised = next((each for each in reversed(refused) if str(each.response.error) in error), None)
+    cause = raised or refused[0]  # the later ones only find the transaction aborted
     conflict = _CONFLICTS[cause.response.refusal] if cause.response.refusal else Conflict.STALE_ROW
     constraint = _CONSTRAINT.search(str(cause.response.error))
     orders = _lock_orders(run, cause) if conflict is Conflict.DEADLOCK else ()
-    return Failure(actor, exception, conflict, constraint[1] if constraint else "", orders)
+    return Failure(actor, exception, conflict, constraint[1] if constraint else "", raised is None, orders)
 
 
 def _lock_orders(run: RequestRun, victim: Statement) -> tuple[LockOrder, ...]:

@@ -24,6 +24,7 @@ from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, ActorPart
 from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.early_starts import EarlyTask, unseen_writes
 from fencepost.web.examination.failures import LockOrder, locked_by
 from fencepost.web.examination.frames import Lines, is_in_library, responsible_lines, without_overrides
 from fencepost.web.examination.races import HarmfulRace
@@ -110,6 +111,12 @@ def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
         return Place(None)
     excerpts = tuple(excerpt for key in sorted(located) for excerpt in located[key].excerpts)
     return Place(located[min(located)].location, excerpts)
+
+
+def place_of_early_start(task: EarlyTask, once: RequestRun) -> Place:
+    write = unseen_writes(task, once)[0]
+    labels = (f"writes {min(write.effects.written_tables)}, which is committed later", "enqueues the task")
+    return _place(responsible_lines(write.request.stack, task.stack, first_is_read=False), labels)
 
 
 def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:

@@ -4,6 +4,7 @@ import contextlib
 import functools
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Self
 
 from fencepost.races.calibration import Calibration
 from fencepost.races.observations import Observation
@@ -37,6 +38,10 @@ class HarmfulRace:
     baseline: Baseline
     reference: RequestRun | None = None
     """If an endpoint is broken, the same three requests without a race."""
+
+    def minding_mocked_locks(self) -> Self:
+        is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
+        return replace(self, harm=replace(self.harm, rule=Rule.MOCKED_LOCK)) if is_doubtful else self
 
 
 class _BudgetUsed(Exception):
@@ -107,7 +112,7 @@ class RequestRace:
                 if isinstance(result, Rule):
                     testbed.dismissals[result] += 1
                 else:
-                    new.append(result)
+                    new.append(result.minding_mocked_locks())
                     self._confirmed_causes.add(race.harm.cause)
         self.found += new
         return new

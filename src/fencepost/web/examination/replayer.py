@@ -72,11 +72,11 @@ class Replayer:
         remove_tree(Path(execution_directory(self._setup.scratch)))
 
     def replay(
-        self, elapsed_s: float, translation: Translation, *, checks_invariants: bool = False
+        self, elapsed_s: float, translation: Translation, *, checks_invariants: bool = False, task: bytes | None = None
     ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants))
+        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants, task))
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables

@@ -1,4 +1,4 @@
-"""Takes one request through all scenarios, or races two requests of a test.
+"""Takes one request through all scenarios, or races two different requests.
 
 That is done in stages, between which the examiner turns to other requests. The copy then has other rows, so a stage
 never ends within the context of a testbed.
@@ -10,19 +10,19 @@ from collections.abc import Iterator, Sequence
 from fencepost.base.errors import ConfigError
 from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
-from fencepost.schedules.footprints import Region
 from fencepost.schedules.participant import STALL_TIMEOUT_S
 from fencepost.web.examination.actors import ActorPart
-from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
-from fencepost.web.examination.explanation import explain_crash, explain_race
+from fencepost.web.examination.early_starts import EarlyTask, early_tasks, start_early
+from fencepost.web.examination.explanation import explain_crash, explain_early_start, explain_race, with_note_on_rows
 from fencepost.web.examination.followers import Followers
+from fencepost.web.examination.pairs.footprints import Footprint
+from fencepost.web.examination.pairs.staging import staged
+from fencepost.web.examination.pairs.survey import footprint_of
 from fencepost.web.examination.preparation import (
-    obstacle_of,
     omission_of,
     resuming,
-    testbed_with,
     usual_testbed,
     wrong_types_of,
 )
@@ -32,10 +32,11 @@ from fencepost.web.examination.rivals.contentions import Contention, UnfitConten
 from fencepost.web.examination.rivals.worklist import Worklist
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.findings import Scenario
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.options import Options
 from fencepost.web.regression.writer import Participants, Writer
-from fencepost.web.results import EndpointResult, Exploration, Results
+from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
+from fencepost.web.units import Retry, UnitKind
 
 FIRST_SCHEDULES = 3
 """How many schedules a request gets before the others have had theirs."""
@@ -45,6 +46,8 @@ class Examination:
     """Adds to ``results`` as it goes, so that they keep what was found before an obstacle."""
 
     def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
+        self.footprint: Footprint | None = None
+        """That of the request, once its first stage has ended."""
         self._copy = copy
         self._options = options
         self._results = results
@@ -56,19 +59,31 @@ class Examination:
         part = ActorPart(replayer)
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
+        recording = replayer.recording
+        delivery = self._options.declarations.delivery_of(recording)
+        race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
-            race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-            self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
+            self.footprint = footprint_of(once)
+            if delivery.may_overlap:
+                race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+                self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
+            else:
+                result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
+                self._calibrate(testbed, part, once)
         result.examined_requests += 1
         yield
 
         with resuming(self._copy, testbed):
-            if not race.is_finished:
+            if race and not race.is_finished:
                 result.explorations.pop()  # that of the first stage, which the next one includes
                 self._report(self._explore(race, part), race.scenario, participants)
-            self._crash(testbed, part, once, race.baseline.serial[0])
+            self._crash(testbed, part, once, race.baseline.serial[0] if race else testbed.run(part, part))
+            for task in early_tasks(once):
+                self._start_early(part, once, task)
 
+        if race is None or recording.kind is not UnitKind.REQUEST:  # only a request has a user
+            return
         worklist = Worklist(race.baseline, race.found)
         for contention in worklist.contentions():
             yield
@@ -77,23 +92,21 @@ class Examination:
         result.skips |= worklist.skips
         result.dismissals += worklist.dismissals
 
-    def examine_pair(self, later: Replayer, earlier: Replayer) -> bool:
-        """Race two requests on the rows that the later one has found, or else on those that the earlier one has.
+    def survey(self, replayer: Replayer) -> Footprint:
+        with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (_, once):
+            return footprint_of(once)
 
-        Return False if they do not both work on either, or do not get in each other's way there.
-        """
-        parts = [ActorPart(later), ActorPart(earlier)]
-        for replayer in (later, earlier):
-            with testbed_with(self._copy, replayer.recording.snapshot.tables, self._options.declarations) as testbed:
-                alone = [testbed.run(part) for part in parts]
-                if any(obstacle_of(run, part) for run, part in zip(alone, parts, strict=True)):
-                    continue
-                if not _may_overwrite(*alone) and not _may_overwrite(*reversed(alone)):
-                    return False
-                race = self._race(testbed, parts, alone, Scenario.PAIR)
-                self._report(self._explore(race, parts[0]), race.scenario, Participants(parts, replayer))
-                return True
-        return False
+    def examine_pair(self, first: Replayer, second: Replayer) -> None:
+        """Raise ``Unstaged`` if they cannot be raced."""
+        declarations = self._options.declarations
+        delivery = declarations.delivery_of(first.recording)
+        if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:
+            raise Unstaged(delivery.overlap_rule)
+        with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as stage:
+            race = self._race(stage.testbed, stage.parts, stage.alone, Scenario.PAIR)
+            participants = Participants(stage.parts, stage.parts[stage.host].replayer, is_aligned=stage.is_aligned)
+            self._report(self._explore(race, stage.parts[0]), race.scenario, participants)
+        self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
 
     def _result_of(self, part: ActorPart) -> EndpointResult:
         return self._results.endpoint(part.replayer.recording.endpoint)
@@ -102,10 +115,20 @@ class Examination:
         testbed = once.testbed
         columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
         self._results.caveats.update(testbed.declarations.unmatched(columns))
+        for name in once.results[0].mocked_locks:
+            caveat = f"a test has mocked the lock {name}, so the races behind it are only notes; let it use a real one"
+            self._results.caveats.add(caveat)
         if omission := omission_of(once, part):
             self._add_obstacle(part, omission)
         if wrong_types := wrong_types_of(once, self._copy):
             self._add_obstacle(part, wrong_types)
+
+    def _calibrate(self, testbed: Testbed, part: ActorPart, once: RequestRun) -> None:
+        """Learn what a race would have learned from its serial orders."""
+        twice = testbed.run(part, part)
+        testbed.learn(twice, testbed.run_anew(part, part))
+        testbed.excuse_invariants(part, [once, twice])
+        self._note_invariants(part, testbed)
 
     def _note_invariants(self, part: ActorPart, testbed: Testbed) -> None:
         recording = part.replayer.recording
@@ -167,13 +190,37 @@ class Examination:
             finding = explain_race(race, scenario, participants.parts)
             if participants.contention:
                 finding = participants.contention.annotated(finding)
+            if participants.is_aligned:
+                finding = with_note_on_rows(finding, participants.parts, participants.origin)
             self._results.findings.append(self._tests.for_race(finding, race, participants))
 
     def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording
+        delivery = recording.delivery
+        if delivery.retry in (Retry.NEVER, Retry.AFTER_EXCEPTION):
+            self._result_of(part).skips.add(Skip(Competition.REDELIVERY, delivery.retry_rule))
+        if delivery.retry is Retry.NEVER:
+            return
         found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total, self._followers)
         self._add_exploration(testbed, part, exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
+
+    def _start_early(self, part: ActorPart, once: RequestRun, task: EarlyTask) -> None:
+        testbed = once.testbed
+        try:
+            start = start_early(part, once, task)
+        except InternalFailure:
+            raise
+        except (NotExamined, Inconclusive) as error:  # the request itself has been examined in full
+            testbed.recover([part])
+            reason = once.secrets.conceal(f"the task {task.queued.name} {as_obstacle(error)}")
+            self._result_of(part).skips.add(Skip(Competition.EARLY_START, reason))
+            return
+        exploration = Exploration(Scenario.EARLY_START, start.schedules, is_complete=False, covers_windows=True)
+        self._add_exploration(testbed, part, exploration)
+        if start.race is not None:
+            finding = explain_early_start(start.race, task, part.replayer.recording)
+            self._results.findings.append(self._tests.for_early_start(finding, start.race, task))
 
 
 def as_obstacle(error: Exception) -> NotExamined:
@@ -188,13 +235,3 @@ def as_obstacle(error: Exception) -> NotExamined:
             return NotExamined(f"cannot be explored ({error})")
         case _:
             return InternalFailure.of(error)
-
-
-def _may_overwrite(writer: RequestRun, victim: RequestRun) -> bool:
-    """Return whether one request updates a row of a table in which the other changes a value."""
-
-    def updated(run: RequestRun) -> set[Region]:
-        return {region for each in run.statements for region in each.effects.updates}
-
-    tables = {change.table for change in victim.changes if change.verb is ChangeType.UPDATE}
-    return any(ours.name in tables and ours.overlaps(theirs) for ours in updated(writer) for theirs in updated(victim))

@@ -23,7 +23,7 @@ from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.backlog import Backlog, OpenJob
 from fencepost.web.examination.processes import start_module
-from fencepost.web.jobs import Abandon, Advance, Await, Claim, Collect, Job, JobState
+from fencepost.web.jobs import Abandon, Advance, Await, Claim, Collect, IsKnown, Job, JobState, TestsEnded
 from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.options import Options
 from fencepost.web.replay.limits import NICENESS
@@ -66,10 +66,14 @@ class Service:
         match message:
             case Claim():
                 return self._backlog.claim(message)
+            case IsKnown():
+                return self._backlog.is_known(message.features)
             case Job():
                 self._backlog.add(message, checkpoints)
             case Results():
                 self._backlog.add_results(message)
+            case TestsEnded():
+                self._backlog.note_end_of_tests()
             case Await():
                 return self._backlog.wait(message)
             case Collect():

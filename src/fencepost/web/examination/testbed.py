@@ -74,7 +74,7 @@ class Testbed:
             yield
         except (NotExamined, Inconclusive) as error:
             self.obstacles.append(error)
-            self._recover(parts)
+            self.recover(parts)
 
     @contextlib.contextmanager
     def ignoring_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
@@ -82,9 +82,10 @@ class Testbed:
         try:
             yield
         except (NotExamined, Inconclusive):
-            self._recover(parts)
+            self.recover(parts)
 
-    def _recover(self, parts: Sequence[ActorPart]) -> None:
+    def recover(self, parts: Sequence[ActorPart]) -> None:
+        """Go on after a run has raised an exception."""
         for part in parts:
             part.replayer.end_replays()
         self.seed.restore(self.seed.contents)

@@ -13,6 +13,7 @@ from fencepost.schedules.executions import Response
 from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION
 from fencepost.storage.sql.effects import ControlVerb
 from fencepost.web.examination.testbed import RequestRun
+from fencepost.web.units import Retry
 
 LATER_REQUEST = 2
 """The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
@@ -25,8 +26,9 @@ SUMMARY_WIDTH = 30
 
 
 class RequestTimeline(Timeline):
-    def __init__(self, run: RequestRun) -> None:
+    def __init__(self, run: RequestRun, retry: Retry = Retry.BY_USER) -> None:
         super().__init__(run.observation)
+        self._fault = "gets an exception, and gives up" if retry is Retry.AFTER_EXCEPTION else "the process dies"
         self._run = run
         self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
 
@@ -65,11 +67,13 @@ class RequestTimeline(Timeline):
     def result_of(self, actor: int) -> Entry:
         response = self._results[actor].response
         if response is None:
-            return Entry(Role.FAULT, "the process dies", actor)
+            return Entry(Role.FAULT, self._fault, actor)
         entry = Entry(Role.RESULT, response.says(response.outline), actor)
         if not response.error:
             return entry
-        text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
+        exception = response.error.partition(":")[0]
+        error = response.error.removeprefix(exception) if entry.text.endswith(exception) else f": {response.error}"
+        text = shorten(entry.text + error, TEXT_WIDTH)
         return replace(entry, text=text, location=self.locate(response.error_stack))
 
 

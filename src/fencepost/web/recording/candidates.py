@@ -29,6 +29,8 @@ class Candidate:
     trace: RequestTrace
     checkpoint: Checkpoint
     is_of_fixture: bool
+    is_repeat: bool
+    """Whether earlier requests of this process have had all of its features."""
     followers: list[Follower] = field(default_factory=list)
 
     def close(self) -> None:

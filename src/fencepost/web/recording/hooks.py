@@ -34,7 +34,7 @@ class RecordingHooks:
         self._invariants: dict[Path, Invariants] = {}
         """By the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        self._recorder = Recorder(options.endpoints, watch)
+        self._recorder = Recorder(options.endpoints, watch, functions=options.functions)
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -82,7 +82,7 @@ class RecordingHooks:
     def _hand_over(self, service: Channel) -> None:
         recorder = self._recorder
         candidates = recorder.take_candidates()
-        submit_new(candidates, service)
+        submit_new(candidates, service, with_surveys=self._options.max_pairs != 0)
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():

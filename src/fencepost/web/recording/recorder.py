@@ -4,7 +4,7 @@ import contextlib
 import functools
 import threading
 from collections import Counter
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
 from posix import getpid  # tests may replace that of `os`
@@ -29,19 +29,26 @@ from fencepost.web.records import RecordedUnit, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.results import Results
-from fencepost.web.units import Intent, Unit
+from fencepost.web.units import Intent, Unit, UnitKind
+from fencepost.web.workers import celery, commands, django_tasks, dramatiq, functions, huey, rq
 
 MAX_KEPT = 20
-"""For one test. Each checkpoint is a process."""
+"""For one test, without those that are alike. Each checkpoint is a process."""
 
 
 class Recorder:
     def __init__(
-        self, endpoints: EndpointFilter | None = None, watch: Watch | None = None, *, max_alike: int = 1
+        self,
+        endpoints: EndpointFilter | None = None,
+        watch: Watch | None = None,
+        *,
+        functions: Sequence[str] = (),
+        max_alike: int = 2,
     ) -> None:
         """``max_alike`` is how many requests of one test are kept if they have the same features."""
         self._endpoints = endpoints or EndpointFilter()
         self._watch = watch
+        self._functions = functions
         self._max_alike = max_alike
         self.results = Results()
         self.test = ""
@@ -53,17 +60,22 @@ class Recorder:
         """The features of the earlier tests. A request that has no others is unlikely to be examined."""
         self._pid = getpid()
         self._lock = threading.Lock()
-        self._active: list[RequestTrace] = []
+        self._active: dict[RequestTrace, Unit] = {}
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._candidates: list[Candidate] = []
         self._ordinals: Counter[str] = Counter()
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        """Hook into the frameworks, the ORMs and the clients of Redis, whenever they are imported."""
+        """Hook into the frameworks, the queues, the ORMs and the clients of Redis, whenever they are imported."""
         with contextlib.ExitStack() as stack:
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
+            for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
+                for module in adapter.MODULES:
+                    stack.enter_context(when_imported(module, functools.partial(adapter.hook, self.record)))
+            for path in self._functions:
+                stack.enter_context(functions.hook(self.record, path))
             for orm in (django_orm, sqlalchemy):
                 stack.enter_context(when_imported(orm.MODULE, functools.partial(self._hook_orm, orm)))
             for module in redis.MODULES:
@@ -87,21 +99,22 @@ class Recorder:
         return candidates
 
     def trace(self, statement: OrmStatement) -> None:
-        trace = self._current_trace()
-        if trace is None:
-            return
-        try:
-            trace.add(statement)
-        except Exception as error:  # noqa: BLE001 - the test must not see it
-            trace.obstacle = InternalFailure.of(error)
+        current = self._current_trace()
+        for trace in current.with_outer if current else ():
+            try:
+                trace.add(statement)
+            except Exception as error:  # noqa: BLE001 - the test must not see it
+                trace.obstacle = InternalFailure.of(error)
 
     @contextlib.contextmanager
     def record(self, request: Unit) -> Iterator[None]:
-        """A request that another one makes, as to a mounted application, counts as a part of that."""
-        if getpid() != self._pid or self._own_trace.get() in self._active:
+        outer = self._own_trace.get()
+        enclosing = self._active.get(outer) if outer else None
+        is_set_up = self.is_in_fixture and request.kind is UnitKind.COMMAND  # such as the project's own `migrate`
+        if getpid() != self._pid or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return
-        trace = RequestTrace()
+        trace = RequestTrace(outer if enclosing is not None else None)
         if self._watch is not None:
             trace.earlier_calls = self._watch.calls.copy()
         checkpoint = self._begin(request, trace)
@@ -114,7 +127,7 @@ class Recorder:
                     trace.obstacle = UnsupportedStack.of(error)
                 yield
         finally:
-            self._own_trace.set(None)
+            self._own_trace.set(trace.outer)
             self._end(request, trace, checkpoint)
 
     def _current_trace(self) -> RequestTrace | None:
@@ -124,7 +137,7 @@ class Recorder:
         own, active = self._own_trace.get(), list(self._active)
         if own in active:
             return own
-        return active[0] if len(active) == 1 else None
+        return active[-1] if active and len(active[-1].with_outer) == len(active) else None
 
     def _begin(self, request: Unit, trace: RequestTrace) -> Checkpoint | None:
         checkpoint = None
@@ -134,13 +147,14 @@ class Recorder:
                 checkpoint = Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = Aborted(f"cannot be replayed: the test process cannot fork ({error_text(error)})")
-            self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
+            trace.earlier_candidates = len(self._candidates)
+            self._active[trace] = request  # only now, since a timeout of the test may interrupt the fork
         return checkpoint
 
     def _end(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
         is_kept = False
         with self._lock:
-            self._active.remove(trace)
+            del self._active[trace]
             try:
                 is_kept = self._keep(request, trace, checkpoint)
                 if checkpoint is not None and self._keep_as_follower(request, trace, checkpoint):
@@ -166,7 +180,7 @@ class Recorder:
             candidate = self._candidate(request, trace, checkpoint)
             if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
                 return False
-            if len(self._candidates) == MAX_KEPT * self._max_alike:
+            if len({candidate.features, *(kept.features for kept in self._candidates)}) > MAX_KEPT:
                 raise Unsuitable(f"is not among the first {MAX_KEPT} writing requests of its test")
             candidate.checkpoint.wait_until_detached()
         except NotExamined as obstacle:
@@ -177,7 +191,8 @@ class Recorder:
 
     def _keep_as_follower(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
         endpoint, outcome = request.endpoint, request.outcome
-        new = [candidate for candidate in self._candidates if not candidate.features <= self._seen]
+        earlier = self._candidates[: trace.earlier_candidates]
+        new = [candidate for candidate in earlier if not candidate.is_repeat]
         leaders = [candidate for candidate in new if candidate.wants_as_follower(endpoint, trace)]
         if not leaders or outcome is None or trace.obstacle or not self._endpoints.admits(endpoint):
             return False
@@ -186,7 +201,9 @@ class Recorder:
         except NotExamined:
             return False
         for leader in leaders:
-            recording = replace(leader.recording, endpoint=endpoint, code=outcome.code, redis_keys=trace.redis_keys)
+            recording = replace(
+                leader.recording, kind=request.kind, endpoint=endpoint, code=outcome.code, redis_keys=trace.redis_keys
+            )
             leader.followers.append(Follower(recording, checkpoint))
         return True
 
@@ -218,7 +235,8 @@ class Recorder:
         assert trace.orm and trace.snapshot and checkpoint  # noqa: PT018 - or there would be an obstacle
         outcome = request.outcome
         if outcome is None or outcome.has_failed:
-            raise Unsuitable("fails with a server error in its test")
+            failure = "fails with a server error" if request.kind is UnitKind.REQUEST else "raises an exception"
+            raise Unsuitable(f"{failure} in its test")
         recording = RecordedUnit(
             kind=request.kind,
             endpoint=request.endpoint,
@@ -235,7 +253,20 @@ class Recorder:
             invariants=tuple(self.invariants),
         )
         features: set[Hashable] = set(trace.relevant_uses)
-        if recording.intent is not Intent.READ:  # what writes then is mostly a middleware, the same at every endpoint
+        # What writes during a GET is mostly a middleware, and the same at every endpoint.
+        if recording.intent is not Intent.READ:
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
-        return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture)
+        is_repeat = features <= self._seen or any(kept.features == features for kept in self._candidates)
+        return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture, is_repeat)
+
+
+def _is_part_of(unit: Unit, enclosing: Unit) -> bool:
+    """Return whether a unit is no unit by itself, because another one runs it.
+
+    That holds for a request to a mounted application, and for a function, whose caller may have taken a lock. A task is
+    also run by its queue, but one call may pass several hooks.
+    """
+    if unit.kind is UnitKind.TASK:
+        return enclosing.kind is UnitKind.TASK and enclosing.endpoint == unit.endpoint
+    return unit.kind is not UnitKind.REQUEST or enclosing.kind is UnitKind.REQUEST

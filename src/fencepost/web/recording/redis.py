@@ -73,8 +73,9 @@ def _read_keys(package: str, connection: Any, packet: bytes, trace: RequestTrace
             for command in data_commands(packet):
                 for name in _names_in(client, command):
                     key = RedisKey(int(connection.db), name)
-                    if key not in trace.redis_keys:
-                        trace.redis_keys[key] = commands_for(client, name)
+                    for each in trace.with_outer:
+                        if key not in each.redis_keys:
+                            each.redis_keys[key] = commands_for(client, name)
     finally:
         _is_reading.reset(token)
 

@@ -2,50 +2,84 @@
 
 import contextlib
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import combinations
 
 import psutil
 
 from fencepost.web.channel import Channel
-from fencepost.web.jobs import Claim, Features, Job
+from fencepost.web.jobs import Claim, Features, IsKnown, Job, features_of_pair
 from fencepost.web.recording.candidates import Candidate
-from fencepost.web.units import Intent
+from fencepost.web.units import Intent, UnitKind
 
 
-def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
+def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool) -> None:
     """Submit the requests that do something new, and close all checkpoints."""
-    try:
-        # A request that does more may make a smaller one redundant.
-        for candidate in sorted(candidates, key=lambda each: (each.is_of_fixture, -len(each.features))):
-            if service.ask(Claim(candidate.features, candidate.recording.endpoint)):
-                _submit([candidate], candidate.features, service)
-        for pair in _pairs(candidates):
-            features: Features = frozenset({frozenset(each.recording.endpoint for each in pair)})
-            if service.ask(Claim(features)):
-                _submit(pair, features, service)
-    finally:
+    with contextlib.ExitStack() as stack:
         for candidate in candidates:
-            candidate.close()
+            stack.callback(candidate.close)
+        distinct = _distinct(candidates)
+        for pair in _pairs(distinct):
+            job = _job(pair, features_of_pair(*(each.recording for each in pair)))
+            if service.ask(Claim(job.features)):
+                with _branches(pair, job) as branches:
+                    service.ask(job, branches)
+
+        # A request that does more may make a smaller one redundant.
+        ordered = sorted(distinct, key=lambda each: (each.is_of_fixture, -len(each.features)))
+        jobs = [(candidate, _job([candidate], candidate.features)) for candidate in ordered]
+        jobs += _surveys(candidates, service) if with_surveys else []
+        # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
+        wanted = [
+            (candidate, job, stack.enter_context(_branches([candidate], job)))
+            for candidate, job in jobs
+            if service.ask(Claim(job.features, None if job.is_survey else job.endpoint))
+        ]
+        for candidate, job, branches in wanted:
+            service.ask(job, [candidate.checkpoint.channel, *branches] if job.joins_pool else branches)
+
+
+def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
+    firsts: dict[Features, Candidate] = {}
+    for candidate in candidates:
+        firsts.setdefault(candidate.features, candidate)
+    return list(firsts.values())
+
+
+def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, Job]]:
+    """A request that does nothing new may still change other columns, which only a replay shows."""
+    for candidate in candidates:
+        recording = candidate.recording
+        if candidate.is_of_fixture or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
+            continue
+        if candidate.is_repeat or service.ask(IsKnown(candidate.features)):
+            job = _job([candidate], frozenset({("another payload", recording.endpoint)}))
+            yield candidate, replace(job, followers=(), is_survey=True)
 
 
 def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:
-    """The later request comes first."""
-    for earlier, later in combinations(candidates, 2):
+    """Yield the HTTP requests that are raced whatever the budget for pairs is. The later one comes first."""
+    requests = [each for each in candidates if each.recording.kind is UnitKind.REQUEST]
+    for earlier, later in combinations(requests, 2):
         are_different = earlier.recording.endpoint != later.recording.endpoint
         may_overwrite = earlier.trace.updated_tables & later.trace.updated_tables
         if are_different and may_overwrite and Intent.READ not in (earlier.recording.intent, later.recording.intent):
             yield later, earlier
 
 
-def _submit(candidates: Sequence[Candidate], features: Features, service: Channel) -> None:
-    followers = candidates[0].followers
-    job = Job(
+@contextlib.contextmanager
+def _branches(candidates: Sequence[Candidate], job: Job) -> Iterator[list[Channel]]:
+    followers = candidates[0].followers if job.followers else []
+    checkpoints = [each.checkpoint for each in candidates] + [each.checkpoint for each in followers]
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(each.branch())) for each in checkpoints]
+
+
+def _job(candidates: Sequence[Candidate], features: Features) -> Job:
+    return Job(
         requests=[candidate.recording for candidate in candidates],
-        followers=[follower.recording for follower in followers],
+        followers=[follower.recording for follower in candidates[0].followers],
         features=features,
         is_of_fixture=any(candidate.is_of_fixture for candidate in candidates),
         memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs
     )
-    checkpoints = [each.checkpoint for each in candidates] + [each.checkpoint for each in followers]
-    with contextlib.ExitStack() as stack:
-        service.ask(job, [stack.enter_context(contextlib.closing(each.branch())) for each in checkpoints])

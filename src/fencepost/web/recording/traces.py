@@ -26,12 +26,16 @@ class Use(NamedTuple):
 
 
 class RequestTrace:
-    def __init__(self) -> None:
+    def __init__(self, outer: "RequestTrace | None" = None) -> None:
+        self.outer = outer
+        """That of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
         self.obstacle: NotExamined | None = None
         self.earlier_calls: Counter[str] = Counter()
         """What ``Watch.calls`` was when the request began."""
+        self.earlier_candidates = 0
+        """How many units of its test had been kept when it began."""
         self.redis_keys: dict[RedisKey, list[list[object]]] = {}
         """Each as it was before the request first used it."""
         self._uses: set[Use] = set()
@@ -39,6 +43,10 @@ class RequestTrace:
         self._dialect = POSTGRES
         self._writing_functions: dict[Hashable, set[str]] = {}
         """By database."""
+
+    @property
+    def with_outer(self) -> list["RequestTrace"]:
+        return [self, *(self.outer.with_outer if self.outer else ())]
 
     @property
     def writes(self) -> set[Use]:

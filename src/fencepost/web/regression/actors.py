@@ -49,7 +49,8 @@ class RequestActor:
 
     def crashes(self) -> list["RequestActor"]:
         """Return a variant for each commit and each effect after which more is to come. Its process dies there."""
-        return [replace(self, part=replace(self.part, crashes_after=steps)) for steps in crash_points(self.alone)]
+        points = crash_points(self.alone, self.part.replayer.recording.delivery.retry)
+        return [replace(self, part=replace(self.part, crashes_after=steps)) for steps in points]
 
     def later(self, *, seconds: float) -> "RequestActor":
         """Return a variant whose clock is ahead, so that timeouts have expired."""

@@ -2,8 +2,11 @@
 
 import contextlib
 import warnings
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from fencepost.findings import styles
+from fencepost.findings.layout import diagnostic_lines, help_remark
 from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
 from fencepost.schedules.actor import current_actor
@@ -11,6 +14,9 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
 from fencepost.web.examination.actors import ActorPart, Relay, SharedState
 from fencepost.web.examination.copies import Copy
+from fencepost.web.examination.early_starts import early_tasks, start_early
+from fencepost.web.examination.explanation import explain_early_start
+from fencepost.web.examination.pairs.staging import staged
 from fencepost.web.examination.preparation import obstacle_of, usual_testbed
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.testbed import RequestRun, Testbed
@@ -29,12 +35,13 @@ from fencepost.web.replay.checkpoint import Checkpoint
 class ReplayFixture:
     """The requests that the original test has made, and a copy of its database.
 
-    Call ``request`` or ``two_users`` first. From then on, ``fencepost.race`` and the queries work on the copy.
+    Call ``request``, ``two_users`` or ``pair`` first. Then ``fencepost.race`` and the queries work on the copy.
     """
 
-    def __init__(self, original: OriginalRun, workspace: Workspace) -> None:
+    def __init__(self, originals: Sequence[OriginalRun], workspace: Workspace) -> None:
         self.dispatcher = Dispatcher()
-        self._original = original
+        self._original = originals[0]
+        self._originals = {original.test: original for original in originals}
         self._workspace = workspace
         self._replayers: dict[Checkpoint, Replayer] = {}
         self._prepared: tuple[Copy, Testbed] | None = None
@@ -45,13 +52,15 @@ class ReplayFixture:
     def close(self) -> None:
         self._resources.close()
 
-    def request(self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None) -> RequestActor:
+    def request(
+        self, endpoint: str, *, status: int | None = None, ordinal: int = 1, scarce: str | None = None
+    ) -> RequestActor:
         """Return a request of the original test. The first call fills the copy with the rows that its request found.
 
         Args:
             endpoint: The method, the route and any operation, as ``pytest --fencepost`` prints them. Without the
-                operation, it stands for all requests to the route.
-            status: The status that it must get by itself. A request that is refused would pass any race.
+                operation, it stands for all requests to the route. It may also be a task, a command or a function.
+            status: The status that a request must get by itself. One that is refused would pass any race.
             ordinal: Its number among the requests to that endpoint, from 1.
             scarce: A ``table.column`` with a stock or a limit, which is set so that it is enough for only one request.
         """
@@ -73,6 +82,49 @@ class ReplayFixture:
             return self._begin_contention(self._part(endpoint, status, ordinal), Scenario.TWO_USERS, scarce)
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
+
+    def recorded(
+        self, endpoint: str, *, status: int | None = None, ordinal: int = 1, test: str | None = None
+    ) -> ActorPart:
+        """Return an argument for ``pair``. ``test`` is one of those in the marker, and by default the first."""
+        __tracebackhide__ = True
+        original = self._originals.get(test or self._original.test)
+        if original is None:
+            raise Inconclusive(f"add {test} to the arguments of @pytest.mark.fencepost_replay")
+        try:
+            return self._part_of(original.candidate(endpoint, None if status is None else str(status), ordinal))
+        except NotExamined as obstacle:
+            raise inconclusive(endpoint, obstacle) from None
+
+    def pair(self, first: ActorPart, second: ActorPart) -> list[RequestActor]:
+        """Return two actors from two results of ``recorded``, and fill the copy with rows on which both work."""
+        __tracebackhide__ = True
+        if self._prepared is not None:
+            raise Inconclusive("pair() chooses the rows, so it must come before any other request")
+        try:
+            copy = self._copy_for(first)
+            self._workspace.prepare(second.replayer, copy)
+            declarations = self._workspace.options.declarations
+            stage = self._resources.enter_context(staged(copy, [first, second], declarations))
+        except NotExamined as obstacle:
+            raise Inconclusive(f"the two requests cannot be staged: {obstacle}") from None
+        self._hand_to_race(copy, stage.testbed)
+        return [self._request(part, alone) for part, alone in zip(stage.parts, stage.alone, strict=True)]
+
+    def check_early_start(self, request: RequestActor, task: str) -> None:
+        """Fail if it does harm that a worker starts this task as soon as the request has enqueued it."""
+        __tracebackhide__ = True
+        recording = request.part.replayer.recording
+        if not any(effect.task and effect.task.name == task for effect in request.alone.results[0].effects):
+            warnings.warn(f"{recording.endpoint} does not enqueue {task} without a delay", RaceWarning, stacklevel=2)
+        for early in early_tasks(request.alone):
+            try:
+                race = start_early(request.part, request.alone, early).race if early.queued.name == task else None
+            except NotExamined as obstacle:
+                raise inconclusive(f"the task {task}", obstacle) from None
+            if race is not None and race.harm.is_error:
+                diagnostic = explain_early_start(race, early, recording).diagnostic
+                raise AssertionError(styles.plain(diagnostic_lines(diagnostic, remarks=[help_remark(diagnostic)])))
 
     def query(self, sql: str) -> Query:
         """Return a query of the copy. Its value is a list of rows, unless there is just one row or one column."""
@@ -105,17 +157,20 @@ class ReplayFixture:
             warnings.warn(f"no request has the effect {name!r} when it runs by itself", RaceWarning, stacklevel=2)
         return count_effects(name, [result.effects for result in results])
 
-    def _candidate(self, endpoint: str, status: int, ordinal: int) -> Candidate:
+    def _candidate(self, endpoint: str, status: int | None, ordinal: int) -> Candidate:
+        code = None if status is None else str(status)
         for candidate in self._original.candidates:
             recording = candidate.recording
             if (without_operation(recording.endpoint), recording.ordinal_at_route) == (endpoint, ordinal):
                 if recording.endpoint != endpoint:
                     self._actor_type = _RequestByRoute
-                return self._original.candidate(recording.endpoint, str(status), recording.ordinal)
-        return self._original.candidate(endpoint, str(status), ordinal)
+                return self._original.candidate(recording.endpoint, code, recording.ordinal)
+        return self._original.candidate(endpoint, code, ordinal)
 
-    def _part(self, endpoint: str, status: int, ordinal: int) -> ActorPart:
-        candidate = self._candidate(endpoint, status, ordinal)
+    def _part(self, endpoint: str, status: int | None, ordinal: int) -> ActorPart:
+        return self._part_of(self._candidate(endpoint, status, ordinal))
+
+    def _part_of(self, candidate: Candidate) -> ActorPart:
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
             self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.branch())

@@ -4,7 +4,7 @@ pytest and its plugins then treat the original as usual: they order it, create a
 one worker of pytest-xdist. It has the node id of the regression test, so that only this one is selected and reported.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -22,28 +22,45 @@ class Marked:
     """The arguments of the marker."""
 
     test: str
+    others: Sequence[str]
+    """Further tests, whose requests race those of the first."""
     settings: Mapping[str, object]
 
     @classmethod
     def on(cls, item: pytest.Item) -> "Marked":
         match item.get_closest_marker(MARKER):
-            case pytest.Mark(args=(str(test),), kwargs=options) if options.keys() <= {"settings"}:
-                return cls(test, dict(options.get("settings", {})))
+            case pytest.Mark(args=(str(test), *others), kwargs=options) if options.keys() <= {"settings"}:
+                return cls(test, list(map(str, others)), dict(options.get("settings", {})))
         raise Inconclusive(f'name the test that makes the requests: @pytest.mark.{MARKER}("FILE::TEST")')
 
 
 REGRESSION_TEST = pytest.StashKey[pytest.Item]()
-"""In the stash of an original."""
+"""In the stash of the first original."""
+OTHER_ORIGINALS = pytest.StashKey[Sequence[pytest.Item]]()
+"""Likewise. They run right after it."""
+_OWN_NODE_ID = pytest.StashKey[str]()
 
 
 def own_node_id(item: pytest.Item) -> str:
     """Return the node id under which a test is collected by itself."""
-    return Marked.on(item).test if REGRESSION_TEST in item.stash else item.nodeid
+    return item.stash.get(_OWN_NODE_ID, item.nodeid)
 
 
-def stand_in_for(test: pytest.Item, collected: Iterable[pytest.Item]) -> pytest.Item:
-    """Return a new item for the original of a regression test. Raise ``Inconclusive`` if there is none."""
-    node_id = Marked.on(test).test
+def stand_in_for(test: pytest.Item, collected: Sequence[pytest.Item]) -> pytest.Item:
+    """Return a new item for the first original of a regression test. Raise ``Inconclusive`` if one is missing."""
+    marked = Marked.on(test)
+    first = _collect(marked.test, test, collected)
+    first.stash[REGRESSION_TEST] = test
+    first.stash[OTHER_ORIGINALS] = [_collect(node_id, test, [*collected, first]) for node_id in marked.others]
+    # The budget of a regression test is small by design, which must not fail it where warnings are errors.
+    first.add_marker(pytest.mark.filterwarnings("default::fencepost.RaceWarning"))
+    first.own_markers += [mark for mark in test.iter_markers() if mark not in list(first.iter_markers())]
+    first.extra_keyword_matches.update(node.name for node in test.listchain())
+    copy_node_id(test, first)
+    return first
+
+
+def _collect(node_id: str, test: pytest.Item, collected: Sequence[pytest.Item]) -> pytest.Item:
     known = {node.path: node for item in collected for node in item.listchain() if _is_file_or_directory(node)}
     path = test.config.rootpath / node_id.partition("::")[0]
     try:
@@ -52,12 +69,7 @@ def stand_in_for(test: pytest.Item, collected: Iterable[pytest.Item]) -> pytest.
         raise Inconclusive(f"cannot collect {node_id} ({error_text(error)})") from error
     if original is None:
         raise Inconclusive(f"there is no test {node_id}; if it was renamed, update @pytest.mark.{MARKER}")
-    original.stash[REGRESSION_TEST] = test
-    # The budget of a regression test is small by design, which must not fail it where warnings are errors.
-    original.add_marker(pytest.mark.filterwarnings("default::fencepost.RaceWarning"))
-    original.own_markers += [mark for mark in test.iter_markers() if mark not in list(original.iter_markers())]
-    original.extra_keyword_matches.update(node.name for node in test.listchain())
-    copy_node_id(test, original)
+    original.stash[_OWN_NODE_ID] = node_id
     return original
 
 

@@ -2,9 +2,10 @@
 
 import contextlib
 import inspect
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from dataclasses import replace
 from functools import cached_property
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -22,13 +23,13 @@ from fencepost.web.examination.workspace import Workspace
 from fencepost.web.options import Options
 from fencepost.web.regression.failures import rewrite_failure
 from fencepost.web.regression.fixture import ReplayFixture
-from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, stand_in_for
+from fencepost.web.regression.originals import MARKER, OTHER_ORIGINALS, REGRESSION_TEST, Marked, stand_in_for
 from fencepost.web.regression.runs import OriginalRun, running
 from fencepost.web.settings import parse_settings
 
 PLUGIN_NAME = "fencepost-regression"
 
-_ORIGINAL_RUN = pytest.StashKey[OriginalRun | Inconclusive]()
+_ORIGINAL_RUN = pytest.StashKey[Sequence[OriginalRun] | Inconclusive]()
 _FIXTURE = pytest.StashKey[ReplayFixture]()
 
 
@@ -60,11 +61,12 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
     """The caller must close it."""
     __tracebackhide__ = True
     marked = Marked.on(test)
-    original = test.stash[_ORIGINAL_RUN]
-    if isinstance(original, Inconclusive):
-        raise original.with_traceback(None)
-    if original.skip_reason is not None:
-        pytest.skip(f"{marked.test} is skipped: {original.skip_reason}")
+    originals = test.stash[_ORIGINAL_RUN]
+    if isinstance(originals, Inconclusive):
+        raise originals.with_traceback(None)
+    for original in originals:
+        if original.skip_reason is not None:
+            pytest.skip(f"{original.test} is skipped: {original.skip_reason}")
     plugin = test.config.pluginmanager.get_plugin(PLUGIN_NAME)
     assert isinstance(plugin, RegressionTests)  # it has run the original
     try:
@@ -73,7 +75,7 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
         workspace = plugin.workspace(replace(options, settings={**options.settings, **own_settings}))
     except ConfigError as error:
         raise Inconclusive(str(error)) from None
-    test.stash[_FIXTURE] = ReplayFixture(original, workspace)
+    test.stash[_FIXTURE] = ReplayFixture(originals, workspace)
     return test.stash[_FIXTURE]
 
 
@@ -101,14 +103,15 @@ class RegressionTests:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-        """Run the original without a report. The regression test follows when its mocks and clocks are gone."""
+        """Run the originals without a report. The regression test follows when their mocks and clocks are gone."""
         test = item.stash.get(REGRESSION_TEST, None)
         if test is None:
             return None
         copy_node_id(item, test)  # pytest-xdist may have added a group
         test.ihook.pytest_runtest_logstart(nodeid=test.nodeid, location=test.location)
-        with running(item, test) as original:
-            test.stash[_ORIGINAL_RUN] = original
+        with contextlib.ExitStack() as stack:
+            items = pairwise([item, *item.stash[OTHER_ORIGINALS], test])
+            test.stash[_ORIGINAL_RUN] = [stack.enter_context(running(*each)) for each in items]
             run_test(test, nextitem=nextitem)
         test.ihook.pytest_runtest_logfinish(nodeid=test.nodeid, location=test.location)
         return True

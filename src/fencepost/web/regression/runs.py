@@ -11,7 +11,7 @@ from fencepost.web.obstacles import NotExamined
 from fencepost.web.recording.candidates import Candidate
 from fencepost.web.recording.invariants import invariants_for
 from fencepost.web.recording.recorder import Recorder
-from fencepost.web.regression.originals import Marked
+from fencepost.web.regression.originals import own_node_id
 from fencepost.web.results import Results
 
 MAX_ALIKE = 3
@@ -28,13 +28,13 @@ class OriginalRun:
     failure: str | None
     skip_reason: str | None
 
-    def candidate(self, endpoint: str, code: str, ordinal: int) -> Candidate:
+    def candidate(self, endpoint: str, code: str | None, ordinal: int) -> Candidate:
         """Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed."""
         for candidate in self.candidates:
             recording = candidate.recording
             if (recording.endpoint, recording.ordinal) != (endpoint, ordinal):
                 continue
-            if recording.code != code:
+            if code not in (None, recording.code):
                 raise NotExamined(f"responds {recording.code} in {self.test}, not {code}")
             return candidate
         if self.failure:
@@ -50,15 +50,15 @@ class OriginalRun:
 
 
 @contextlib.contextmanager
-def running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
+def running(original: pytest.Item, nextitem: pytest.Item) -> Iterator[OriginalRun]:
     """Run the original, and keep the checkpoints of its requests within the context."""
-    recorder = Recorder(max_alike=MAX_ALIKE)
-    recorder.test = Marked.on(test).test
+    recorder = Recorder(functions=original.config.getini("fencepost_functions"), max_alike=MAX_ALIKE)
+    recorder.test = own_node_id(original)
     recorder.invariants = invariants_for(original)
     candidates = []
     try:
         with recorder.installed():
-            reports = run_test(original, log=False, nextitem=test)
+            reports = run_test(original, log=False, nextitem=nextitem)
         candidates = recorder.take_candidates()
         yield OriginalRun(
             test=recorder.test,

@@ -10,6 +10,7 @@ from fencepost.web.findings import Finding, Scenario
 from fencepost.web.records import RecordedUnit
 from fencepost.web.regression.probes import Probe
 from fencepost.web.settings import is_secret
+from fencepost.web.units import UnitKind
 
 FIXTURE = "fencepost_replay"
 INDENT = "    "
@@ -47,6 +48,7 @@ _OCCASIONS = {
     Scenario.DOUBLE_SUBMIT: "if_sent_twice",
     Scenario.TWO_USERS: "with_two_users",
     Scenario.PAIR: "during_another_request",
+    Scenario.EARLY_START: "if_its_task_starts_at_once",
     Scenario.CRASH: "despite_a_crash",
 }
 _USAGE = (
@@ -69,8 +71,7 @@ class Source:
 
     def add_request(self, recording: RecordedUnit, scarce: str | None = None) -> str:
         """Return the name of its variable."""
-        method = recording.endpoint.partition(" ")[0]
-        name = self._new_name("_".join([method, *_FIXED_SEGMENT.findall(recording.endpoint)[-1:]]))
+        name = self._new_name("_".join(_words_for(recording.endpoint, 1)))
         self._add_lookup(name, "request", recording, scarce)
         return name
 
@@ -79,6 +80,17 @@ class Source:
         names = [self._new_name("user_a"), self._new_name("user_b")]
         self.add("# User B is a copy of the user in the test.")
         self._add_lookup(", ".join(names), "two_users", recording, scarce)
+        return names
+
+    def add_pair(self, recordings: Sequence[RecordedUnit]) -> list[str]:
+        """Return the names of their variables."""
+        names = [self._new_name("_".join(_words_for(recording.endpoint, 1))) for recording in recordings]
+        lookups = []
+        for recording in recordings:
+            test = [f"test={recording.test!r}"] if recording.test != self._finding.test else []
+            lookups.append(f"{FIXTURE}.recorded({', '.join(_arguments_for(recording) + test)})")
+        self.add("# The rows of one request stand for those of the other.")
+        self.add(f"{', '.join(names)} = {FIXTURE}.pair({', '.join(lookups)})")
         return names
 
     def add_probe(self, probe: Probe) -> str:
@@ -100,12 +112,11 @@ class Source:
 
     def text(self) -> str:
         finding = self._finding
-        marker = [repr(finding.test)]
+        marker = [repr(test) for test in finding.tests]
         secrets = [name for name, value in self._settings.items() if is_secret(name, value)]
         if settings := {name: value for name, value in self._settings.items() if name not in secrets}:
             marker.append(f"settings={settings!r}")
-        endpoint = finding.endpoints[0]
-        words = [endpoint.partition(" ")[0], *_FIXED_SEGMENT.findall(endpoint)[-2:]]
+        words = _words_for(finding.endpoints[0], 2)
         words += [_PROMISES.get(finding.symptom, "is_serializable"), _OCCASIONS[finding.scenario]]
         summary, *more = docstring_lines(f"Regression test for this bug: {finding.diagnostic.message}.")
         lines = [
@@ -117,7 +128,7 @@ class Source:
             "",
             "import pytest",
             "",
-            "import fencepost",
+            "import fencepost" if any("fencepost." in line for line in self._body) else "",
             *(f"# The setting {name} may be secret, so it is taken from fencepost_settings." for name in secrets),
             f"@pytest.mark.{FIXTURE}({', '.join(marker)})",
             f"def test_{_identifier('_'.join(words))}({FIXTURE}):",
@@ -126,9 +137,7 @@ class Source:
         return "\n".join(formatted(lines)) + "\n"
 
     def _add_lookup(self, target: str, method: str, recording: RecordedUnit, scarce: str | None) -> None:
-        arguments = [repr(recording.endpoint), f"status={recording.code}"]
-        if recording.ordinal > 1:
-            arguments.append(f"ordinal={recording.ordinal}")
+        arguments = _arguments_for(recording)
         if scarce:
             self.add("# The scarce column is set so that there is enough for only one request.")
             arguments.append(f"scarce={scarce!r}")
@@ -142,6 +151,22 @@ class Source:
             name = f"other_{name}"
         self._names.add(name)
         return name
+
+
+def _arguments_for(recording: RecordedUnit) -> list[str]:
+    arguments = [repr(recording.endpoint)]
+    if recording.kind is UnitKind.REQUEST:
+        arguments.append(f"status={recording.code}")
+    if recording.ordinal > 1:
+        arguments.append(f"ordinal={recording.ordinal}")
+    return arguments
+
+
+def _words_for(endpoint: str, segments: int) -> list[str]:
+    first, _, rest = endpoint.partition(" ")
+    if not rest.startswith(("/", "(")):  # it has a dotted path
+        return [rest.rpartition(".")[2]]
+    return [first, *_FIXED_SEGMENT.findall(endpoint)[-segments:]]
 
 
 def _identifier(text: str) -> str:

@@ -8,7 +8,8 @@ from fencepost.races.pins import format_schedule
 from fencepost.races.values import error_text
 from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
-from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.crashes import HarmfulCrash, correct_after_crash
+from fencepost.web.examination.early_starts import EarlyTask
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.contentions import Contention
@@ -43,6 +44,8 @@ class Participants:
     origin: Replayer
     """The request that has found those rows in its test."""
     contention: Contention | None = None
+    is_aligned: bool = False
+    """Whether those rows stand for others that the other request has found."""
 
 
 class NoInvariant(Exception):
@@ -62,6 +65,13 @@ class Writer:
 
     def for_crash(self, finding: Finding, crash: HarmfulCrash) -> Finding:
         return self._attach(finding, crash.run.testbed, lambda source: self._write_crash(source, crash))
+
+    def for_early_start(self, finding: Finding, race: HarmfulRace, task: EarlyTask) -> Finding:
+        def write(source: Source) -> None:
+            name = source.add_request(race.baseline.recording)
+            source.add(f"{FIXTURE}.check_early_start({name}, {task.queued.name!r})")
+
+        return self._attach(finding, race.run.testbed, write)
 
     def _attach(self, finding: Finding, testbed: Testbed, write: Callable[[Source], None]) -> Finding:
         if not finding.is_harmful:
@@ -128,10 +138,10 @@ class Writer:
 
     def _check_rows_of_crash(self, source: Source, crash: HarmfulCrash, name: str) -> None:
         part = ActorPart(crash.parts[0].replayer)
-        correct = [RunPlan([part]), RunPlan([part, part])]
+        correct = [RunPlan(parts) for parts in correct_after_crash(part)]
         if probe := find_probe(self._copy, crash.harm, crash.run, RunPlan(crash.parts), correct):
             query = source.add_probe(probe)
-            source.add_check("crashed, retried", _expect(source, query, [[name], [name, name]]))
+            source.add_check("crashed, retried", _expect(source, query, [[name] * len(plan.parts) for plan in correct]))
         elif crash.run.outlines[1] not in crash.twice.outlines:
             usual = list(dict.fromkeys(crash.twice.outlines))
             source.add_check("crashed, retried", [f"assert retried.response in {usual!r}"])
@@ -146,6 +156,8 @@ def _add_requests(source: Source, participants: Participants) -> list[str]:
         if contention.twin:
             return source.add_two_users(recording, scarce_column(contention))
         return [source.add_request(recording, scarce_column(contention))] * 2
+    if participants.is_aligned:
+        return source.add_pair([part.replayer.recording for part in participants.parts])
     replayers = dict.fromkeys([participants.origin, *(part.replayer for part in participants.parts)])
     if len(replayers) > 1:
         source.add("# The race begins with the rows that the first of these requests has found.")
@@ -199,7 +211,9 @@ def _check_effects_of_crash(source: Source, crash: HarmfulCrash) -> None:
         raise NoInvariant
     # After the last commit, the retry may count as a second request, as it would if only the response had been lost.
     crashing, _ = crash.parts
-    condition = "" if has_committed_all(crash.once, crashing.crashes_after or 0) else "not crashed.has_committed_all"
+    is_automatic = crashing.replayer.recording.delivery.retry.is_automatic
+    applies_to_all = is_automatic or has_committed_all(crash.once, crashing.crashes_after or 0)
+    condition = "" if applies_to_all else "not crashed.has_committed_all"
     source.add_check("crashed, retried", _at_most(limit, name, "crashed, retried"), condition)
 
 

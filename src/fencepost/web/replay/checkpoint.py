@@ -67,10 +67,12 @@ class Checkpoint:
 
     def branch(self) -> Channel:
         """Return a channel to a new fork, for one job. The fork ends when all copies of that channel are closed."""
-        ours, theirs = Channel.pair()
-        with contextlib.closing(theirs), contextlib.suppress(OSError):  # the examiner finds out that it has died
-            self._channel.send(None, [theirs])
-        return ours
+        return branch_of(self._channel)
+
+    @property
+    def channel(self) -> Channel:
+        """For another process, which then calls ``branch_of``. This one must not ``branch`` from then on."""
+        return self._channel
 
     def close(self) -> None:
         self._channel.close()
@@ -84,6 +86,13 @@ class Checkpoint:
         with contextlib.suppress(ChildProcessError):  # the test may ignore SIGCHLD
             waitpid(self._pid, 0)
         self._pid = 0
+
+
+def branch_of(checkpoint: Channel) -> Channel:
+    ours, theirs = Channel.pair()
+    with contextlib.closing(theirs), contextlib.suppress(OSError):  # the examiner finds out that it has died
+        checkpoint.send(None, [theirs])
+    return ours
 
 
 def _fork_quietly() -> int:

@@ -9,7 +9,7 @@ from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Blocked, NotExamined
 from fencepost.web.project import PROJECT_DIRECTORY
-from fencepost.web.replay.messages import Crash
+from fencepost.web.replay.messages import Crash, InjectedError
 from fencepost.web.replay.tripwires import Tripwire
 from fencepost.web.stacks import request_stack
 
@@ -39,6 +39,8 @@ class Link:
                 _exit(1)
             if isinstance(reply, Crash):
                 self.end(reply)
+            if isinstance(reply, InjectedError):
+                raise reply
             return reply
 
     def block(self, action: str) -> NoReturn:

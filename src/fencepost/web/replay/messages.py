@@ -60,6 +60,8 @@ class StartReplay:
     translation: Translation = field(default_factory=dict)
     checks_invariants: bool = False
     """Whether to do that in place of the request."""
+    task: bytes | None = None
+    """One to run in place of the request, as in ``QueuedTask``."""
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
@@ -87,6 +89,12 @@ class EffectKind(Enum):
     LOGIN = auto()
 
 
+class QueuedTask(NamedTuple):
+    name: str
+    message: bytes
+    """A pickled function that returns its ``Unit``, in a fork of the same test."""
+
+
 @dataclass(frozen=True)
 class Effect:
     """Something that no rollback undoes."""
@@ -94,6 +102,8 @@ class Effect:
     kind: EffectKind
     call: EffectCall
     stack: CallStack
+    task: QueuedTask | None = field(default=None, compare=False, repr=False)
+    """If it enqueues one that a worker may start right now."""
 
 
 @dataclass(frozen=True)
@@ -101,6 +111,10 @@ class CacheEntry:
     value: bytes | None
     """None if the key is missing."""
     expires_at: float | None = None
+
+
+FILE_LOCKS = "(files)"
+"""The location of the keys that stand for the locks on files."""
 
 
 class CacheKey(NamedTuple):
@@ -117,6 +131,8 @@ class CacheAccess:
     keys: tuple[str, ...]
     """Empty if it affects all."""
     stack: CallStack
+    owner: str = "cache"
+    """Precedes the operation in a timeline. Some locks are shared like the entries of a cache."""
 
 
 @dataclass(frozen=True)
@@ -143,6 +159,18 @@ class Sleeping:
 
 
 @dataclass(frozen=True)
+class Retrying:
+    """A task has raised an exception, and its queue would run it again after a while."""
+
+
+@dataclass(frozen=True)
+class MockedLock:
+    """The application takes a lock, but the test has replaced that."""
+
+    name: str
+
+
+@dataclass(frozen=True)
 class FileFailure:
     """An operation on a file has raised the exception with which a request ends."""
 
@@ -162,3 +190,7 @@ class Responded:
 @dataclass(frozen=True)
 class Crash:
     """As a reply: end at once, without running any handler of the application."""
+
+
+class InjectedError(Exception):
+    """As a reply: raise this, as if a connection had been lost."""

@@ -6,6 +6,7 @@ import gc
 import io
 import logging
 import os
+import pickle
 import signal
 import sys
 import threading
@@ -35,12 +36,14 @@ from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.invariants import Invariants, check
 from fencepost.web.replay.limits import tether
 from fencepost.web.replay.link import Link
+from fencepost.web.replay.locks import share_huey_locks
 from fencepost.web.replay.messages import (
     CreateTables,
     Executing,
     Prepare,
     ReplaySetup,
     Responded,
+    Retrying,
     StartReplay,
     Translating,
 )
@@ -136,7 +139,7 @@ class ForkServer:
             redirection.load_drivers()
             self._sandbox = Sandbox(setup.address, setup.scratch, self._link.block)
             self._orm = redirection(setup.address, setup.settings, before_statement)
-        self._production = Production(setup.settings, self._orm.commit_injected)
+        self._production = Production(setup.settings, self._orm.commit_injected, lambda: self._link.ask(Retrying()))
 
     def _create_tables(self, message: CreateTables) -> object:
         def create(setup: ReplaySetup) -> Declarations:
@@ -152,6 +155,7 @@ class ForkServer:
         self._redirect(setup, lambda stack: link.ask(Executing(stack)))
         report_effects(link, setup.effects)
         share_caches(link, self._request_time, has_redis=setup.has_redis)
+        share_huey_locks(link)
         relay_redis(link, self._request_time)
         self._overlay = Overlay(setup.scratch)
         self._file_patches = FilePatches(self._overlay, link)
@@ -168,12 +172,14 @@ class ForkServer:
                 violations = check(self._invariants, self._orm)
             return Responded(Outcome(Ending.ACCEPTED, "checked"), watch.loaded(), violations=violations)
         try:
-            with self._as_user(message.translation):
-                outcome = self._serve_request()
+            if message.task is None:
+                with self._as_user(message.translation):
+                    outcome = self._run(self._request)
+            else:
+                with self._request.application_context():
+                    outcome = self._run(_load_task(message.task))
         except NotExamined as obstacle:
             return obstacle
-        except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
-            outcome = self._request.failure(error)
         return Responded(outcome, watch.loaded(), self._file_patches.failure_behind(outcome.error))
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
@@ -181,10 +187,23 @@ class ForkServer:
             return contextlib.nullcontext()
         return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
-    def _serve_request(self) -> Outcome:
-        outcome = self._request.replay(self._production)
+    def _run(self, unit: Unit) -> Outcome:
+        try:
+            outcome = unit.replay(self._production)
+        except NotExamined:
+            raise
+        except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
+            outcome = unit.failure(error)
         self._orm.require_copy()
         return outcome
+
+
+def _load_task(message: bytes) -> Unit:
+    try:
+        unit: Unit = pickle.loads(message)()  # noqa: S301 - another fork of the same test has pickled it
+    except Exception as error:  # noqa: BLE001 - it imports the code of the project
+        raise NotExamined(f"cannot be loaded ({error_text(error)})") from None
+    return unit
 
 
 def _isolate() -> None:

@@ -27,7 +27,7 @@ from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import former_key_of, key_of
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import Results
+from fencepost.web.results import Results, pair_of
 from fencepost.web.rules import Rule
 
 
@@ -124,6 +124,11 @@ class Acceptance:
 
     def _has_looked_for(self, entry: PluginEntry) -> bool:
         # The endpoint is not enough, since another of its tests may take another branch.
+        pairs = self._results.pairs
+        if isinstance(entry, AcceptedFinding) and len(entry.endpoints) > 1:
+            pair = pair_of(*entry.endpoints)
+            if pair in pairs.left_out or pair in pairs.unstaged:
+                return False
         return self._scope.covers(entry.test) and all(map(self._is_fully_examined, entry.endpoints))
 
     def _is_fully_examined(self, name: str) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from fencepost.base.text import counted
 from fencepost.web.reporting.report import Report, abridged
+from fencepost.web.results import Pairs
 
 
 def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
@@ -16,9 +17,22 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
         yield "excluded", f"{counted(len(results.excluded), 'endpoint')}: {names}"
     if results.checked_invariants:
         yield "checked", f"{counted(len(results.checked_invariants), 'invariant')}: {_describe_invariants(report)}"
+    if pairs := _describe_pairs(results.pairs):
+        yield "pairs", pairs
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
+
+
+def _describe_pairs(pairs: Pairs) -> str:
+    if not (pairs.raced or pairs.unstaged or pairs.left_out):
+        return ""
+    text = f"{len(pairs.raced):,} raced"
+    if pairs.unstaged:
+        text += f", {len(pairs.unstaged):,} could not be staged"
+    if pairs.left_out:
+        text += f", {len(pairs.left_out):,} left out (--fencepost-pairs sets the budget)"
+    return text
 
 
 def _describe_invariants(report: Report) -> str:

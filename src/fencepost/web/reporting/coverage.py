@@ -13,7 +13,13 @@ from fencepost.web.rules import Rule
 EndpointsByReason = Mapping[str, list[str]]
 """The reason that needs attention most comes first."""
 
-COMPETITION_NAMES = {Competition.TWO_USERS: "between two users", Competition.LAST_ONE: "for the last item in stock"}
+COMPETITION_NAMES = {
+    Competition.TWO_USERS: "between two users",
+    Competition.LAST_ONE: "for the last item in stock",
+    Competition.OVERLAP: "between two runs",
+    Competition.REDELIVERY: "with a second delivery",
+    Competition.EARLY_START: "with an enqueued task",
+}
 """Each follows the word "race"."""
 
 

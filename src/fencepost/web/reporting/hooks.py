@@ -12,7 +12,7 @@ from fencepost.base.text import one_line
 from fencepost.findings.accepted import PluginEntry
 from fencepost.web.channel import Channel
 from fencepost.web.configuration import scope_of
-from fencepost.web.jobs import Collect, Goal
+from fencepost.web.jobs import Collect, Goal, TestsEnded
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.django_setup import django_setup_advice
 from fencepost.web.reporting.files import accept_findings, write_results
@@ -21,6 +21,7 @@ from fencepost.web.reporting.pytest_terminal import amended_last_line, display_f
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.terminal import summary_lines
 from fencepost.web.results import Results
+from fencepost.web.units import UnitKind
 
 SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
 
@@ -61,6 +62,8 @@ class ReportingHooks:
         monitor = self._monitor
         with monitor.in_background() if has_workers else contextlib.nullcontext():
             result = yield
+        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
+            service.ask(TestsEnded())  # if it has died, the end of the session finds that out
         monitor.wait(Goal.END)
         self._scope.is_finished = True
         return result
@@ -108,7 +111,11 @@ class ReportingHooks:
         if results.has_deselected_tests:
             self._scope.has_whole_files = False
         self._scope.has_all_requests = not results.edits.unaffected
-        results.caveats.update(self._options.endpoints.unmatched({*results.endpoints, *results.excluded}))
+        known = {*results.endpoints, *results.excluded}
+        results.caveats.update(self._options.endpoints.unmatched(known))
+        for path in self._options.functions:
+            if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
+                results.caveats.add(f"no test has called {path} of fencepost_functions by itself; check the path")
         report = self._report_on(results)
         if not self._scope.outcomes:
             report = replace(report, setup_advice=django_setup_advice(self._config))

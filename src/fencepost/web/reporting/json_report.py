@@ -12,7 +12,7 @@ from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.report import Report
-from fencepost.web.results import Competition, EndpointResult, Exploration
+from fencepost.web.results import Competition, EndpointResult, Exploration, Pair, Pairs
 
 FILE_NAME = "web.json"
 
@@ -46,6 +46,7 @@ def render(report: Report) -> str:
         "invariants": sorted(results.checked_invariants),
         "unfinished": results.unfinished,
         "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
+        "pairs": _pairs(results.pairs),
         "caveats": sorted(map(one_line, results.caveats)),
     }
     return json.dumps(document, indent=1) + "\n"
@@ -73,6 +74,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
         "key": _key(key_of(finding, report.scope.root)),
         "endpoints": [one_line(name) for name in finding.endpoints],
         "test": one_line(finding.test),
+        "other_test": one_line(finding.other_test) or None,
         **_diagnostic(finding.diagnostic.printable()),
         "reproduce": one_line(report.rerun_command(finding)),
         "regression_test": relative_path(file.path) if file else None,
@@ -111,6 +113,19 @@ def _edits(report: Report) -> dict[str, Any] | None:
         "reasons_for_all": sorted(edits.reasons_for_all),
         "unaffected": sorted(map(one_line, edits.unaffected - report.results.endpoints.keys())),
         "unreached": sorted(edits.functions - edits.reached),
+    }
+
+
+def _pairs(pairs: Pairs) -> dict[str, Any]:
+    def names(pair: Pair) -> list[str]:
+        return [one_line(name) for name in pair]
+
+    return {
+        "raced": [names(pair) for pair in sorted(pairs.raced)],
+        "not_staged": [
+            {"endpoints": names(pair), "reason": one_line(why)} for pair, why in sorted(pairs.unstaged.items())
+        ],
+        "left_out": [names(pair) for pair in sorted(pairs.left_out)],
     }
 
 

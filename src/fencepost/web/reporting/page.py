@@ -21,6 +21,7 @@ from fencepost.web.reporting.presentation import (
     place_of,
     remarks_of,
     skipped_heading,
+    unstaged_pairs,
 )
 from fencepost.web.reporting.report import Report
 
@@ -48,6 +49,7 @@ _TEMPLATE_FUNCTIONS = (
     remarks_of,
     rows_on_choices,
     skipped_heading,
+    unstaged_pairs,
 )
 
 

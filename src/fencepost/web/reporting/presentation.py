@@ -79,6 +79,13 @@ def dismissals_of(report: Report) -> EndpointsByReason:
     }
 
 
+def unstaged_pairs(report: Report) -> EndpointsByReason:
+    found: dict[str, list[str]] = {}
+    for pair, reason in sorted(report.results.pairs.unstaged.items()):
+        found.setdefault(reason, []).append(f"{pair[0]} against {pair[1] if len(pair) > 1 else 'another payload'}")
+    return found
+
+
 def skipped_heading(competition: Competition) -> str:
     return f"no race {COMPETITION_NAMES[competition]}"
 

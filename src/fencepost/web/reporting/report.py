@@ -51,6 +51,8 @@ class ReportOptions:
     arguments: Sequence[str] = ()
     """Those on the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
+    functions: Sequence[str] = ()
+    """Those of ``fencepost_functions``."""
     revision: str | None = None
     """That of ``--fencepost-changed``."""
 
@@ -143,12 +145,12 @@ class Report:
         return problems
 
     def rerun_command(self, finding: Finding) -> str:
-        file, separator, name = finding.test.partition("::")
-        test = relative_path(self.scope.root / file) + separator + name
+        names = (test.partition("::") for test in finding.tests)
+        tests = [relative_path(self.scope.root / file) + separator + name for file, separator, name in names]
         command = ["pytest", "--fencepost", *self.options.arguments]
         if not finding.is_harmful:
             command.append("--fencepost-strict" if self.options.strict else "-v")
-        return shlex.join([*command, test])
+        return shlex.join([*command, *tests])
 
     @property
     def _is_unaffected(self) -> bool:
@@ -207,7 +209,7 @@ class Report:
             return f"no test has run; {self.setup_advice}" if self.setup_advice else "no test has run"
         if not results.requests:
             return (
-                "no test made a request to Django, Flask, FastAPI or Starlette; "
+                "no test made a request to Django, Flask, FastAPI or Starlette, or ran a task or a command; "
                 "use their test clients, since requests to a live server cannot be replayed"
             )
         if results.is_out_of_time:

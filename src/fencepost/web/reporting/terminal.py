@@ -24,6 +24,7 @@ from fencepost.web.reporting.presentation import (
     place_of,
     remarks_of,
     skipped_heading,
+    unstaged_pairs,
 )
 from fencepost.web.reporting.report import Report, abridged
 
@@ -58,6 +59,7 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
         yield _examined_lines(report, width)
         for competition, reasons in coverage.skipped.items():
             yield _reason_lines(f"{skipped_heading(competition)}:", reasons, width, verbose=True)
+        yield _reason_lines("pairs that could not be staged:", unstaged_pairs(report), width, verbose=True)
     advice = advice_on_obstacles(report)
     yield [
         *_reason_lines("not examined:", coverage.not_examined, width, verbose=verbose),

@@ -1,10 +1,10 @@
 """The rows of a seed as a graph, and what one request has done with them."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Self
+from typing import Self, TypeVar
 
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
@@ -16,8 +16,10 @@ from fencepost.web.examination.changes import row_key
 from fencepost.web.examination.names import is_time_of_last_use
 from fencepost.web.examination.testbed import RequestRun, queried_by
 from fencepost.web.records import TableRows
+from fencepost.web.translation import Translation
 
 Cells = dict[str, str | None]
+NodeT = TypeVar("NodeT")
 
 
 class RowGraph:
@@ -48,6 +50,16 @@ class RowGraph:
     def of(self, table: str) -> list[TableRow]:
         return [TableRow(table, values) for values in self._contents[table]]
 
+    def count(self, table: str) -> int:
+        return len(self._contents[table])
+
+    def translated(self, row: TableRow, translation: Translation) -> TableRow:
+        values = (
+            None if value is None else translation.get(f"{row.table}.{column}", {}).get(value, value)
+            for column, value in self.cells(row).items()
+        )
+        return TableRow(row.table, tuple(values))
+
     def cells(self, row: TableRow) -> Cells:
         return dict(zip(self.tables[row.table].stored_columns, row.values, strict=True))
 
@@ -77,14 +89,14 @@ class RowGraph:
     def parents(self, row: TableRow) -> Iterator[tuple[ForeignKey, TableRow]]:
         """Yield the rows of the seed that a row refers to. It may be a new one."""
         for key in self.tables[row.table].foreign_keys:
-            for parent in self._find(key.parent, key.parent_columns, self.values(row, key.columns)):
+            for parent in self.find(key.parent, key.parent_columns, self.values(row, key.columns)):
                 yield key, parent
 
     def children(self, row: TableRow, table: str, key: ForeignKey) -> list[TableRow]:
         """Return the rows that refer to a row through this foreign key of that table."""
         if key.parent != row.table:
             return []
-        return self._find(table, key.columns, self.values(row, key.parent_columns))
+        return self.find(table, key.columns, self.values(row, key.parent_columns))
 
     def within(self, region: Region) -> list[TableRow]:
         return [row for row in self.of(region.name) if self.is_within(row, region)]
@@ -95,12 +107,23 @@ class RowGraph:
         cells = self.cells(row)
         return all(is_spelled(cells.get(column), text) for column, text in region.where)
 
-    def _find(self, table: str, columns: tuple[str, ...], values: Row) -> list[TableRow]:
+    def find(self, table: str, columns: tuple[str, ...], values: Row) -> list[TableRow]:
         if (table, columns) not in self._indexes:
             index = self._indexes[table, columns] = defaultdict(list)
             for row in self.of(table):
                 index[self.values(row, columns)].append(row)
         return [] if None in values else self._indexes[table, columns].get(values, [])
+
+
+def reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
+    """The result is an ordered set."""
+    pending = list(roots)
+    found: dict[NodeT, None] = {}
+    for node in pending:
+        if node not in found:
+            found[node] = None
+            pending += neighbors(node)
+    return found
 
 
 def is_spelled(value: str | None, text: str) -> bool:

@@ -3,20 +3,17 @@
 import itertools
 import re
 import string
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
 from fencepost.storage.database import GENERATED_IDS
 from fencepost.storage.sql.catalog import Comparison, UniqueKey
-from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled
+from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled, reachable
 from fencepost.web.examination.rivals.swaps import plan_swaps, with_references
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
 from fencepost.web.translation import Swap, Translation
-
-NodeT = TypeVar("NodeT")
 
 _IDENTITY = re.compile(r"(e_?mail(_address)?|user_?name|login|sub|uuid|\w*token|\w*key)", re.IGNORECASE)
 _ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], string.ascii_uppercase[6:])
@@ -84,19 +81,11 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
             if renewable := _renewable_column(rows, row.table, unique):
                 keys.renew(row, renewable)
     complete = with_references(rows, keys.translation)
-    copies = [_translated(rows, row, complete) for row in originals]
+    copies = [rows.translated(row, complete) for row in originals]
     kept = set(_kept_references(rows, usage, user, follows))
     translation = {column: values for column, values in complete.items() if column not in kept}
     swaps = [Swap(translation, swapped) for swapped in plan_swaps(rows, usage, originals, keys.translation)]
     return Twin(user, frozenset(originals), copies, translation, swaps)
-
-
-def _translated(rows: RowGraph, row: TableRow, translation: Translation) -> TableRow:
-    values = (
-        None if value is None else translation.get(f"{row.table}.{column}", {}).get(value, value)
-        for column, value in rows.cells(row).items()
-    )
-    return TableRow(row.table, tuple(values))
 
 
 def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
@@ -114,7 +103,7 @@ def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Foll
 def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
     """Return the user, the sessions, and what refers to the user, directly or not, as far as the request needs it."""
     touched = {region.name for region in usage.regions} & rows.tables.keys()
-    needed = _reachable(touched, lambda table: (key.parent for key in rows.tables[table].foreign_keys))
+    needed = reachable(touched, lambda table: (key.parent for key in rows.tables[table].foreign_keys))
     references = [
         (table, key) for table in sorted(needed.keys() - {user.table}) for key in rows.tables[table].foreign_keys
     ]
@@ -128,22 +117,11 @@ def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) 
                 yield from (row for row in rows.children(parent, table, key) if row not in excluded)
 
     while True:
-        found = _reachable(roots, children)
+        found = reachable(roots, children)
         exclusive = {row for row in found if row not in roots and not _can_be_copied(rows, row, found)}
         if not exclusive:
             return found
         excluded |= exclusive
-
-
-def _reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
-    """The result is an ordered set."""
-    pending = list(roots)
-    found: dict[NodeT, None] = {}
-    for node in pending:
-        if node not in found:
-            found[node] = None
-            pending += neighbors(node)
-    return found
 
 
 def _can_be_copied(rows: RowGraph, row: TableRow, copied: Collection[TableRow]) -> bool:

@@ -38,7 +38,10 @@ from fencepost.web.units import Intent
 
 @dataclass(frozen=True, kw_only=True)
 class CrashRuns:
-    """A crash is harmless if the retry leaves what the request leaves when it is made once, or twice."""
+    """A crash is harmless if the retry leaves what the request leaves when it is made once.
+
+    If a user has asked for the retry, it may also leave what the request leaves when it is made twice.
+    """
 
     recording: RecordedUnit
     once: RequestRun
@@ -47,6 +50,10 @@ class CrashRuns:
     """It ends with the crash."""
     retried: RequestRun
     """It goes on with the retry."""
+
+    @property
+    def may_count_twice(self) -> bool:
+        return not self.recording.delivery.retry.is_automatic
 
     def with_logs(self) -> Self:
         return replace(
@@ -123,12 +130,12 @@ def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
 
 def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:
     changes, once, twice, crashed = (view(run.changes) for run in (runs.retried, runs.once, runs.twice, runs.crashed))
-    if changes in (once, twice):
+    if changes == once or (runs.may_count_twice and changes == twice):
         return None
-    if not crashed or not once - crashed:
+    if not crashed or (runs.may_count_twice and not once - crashed):
         return Rule.ATOMIC_CRASH
     counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
-    expected = twice if counts_as_second else once
+    expected = twice if runs.may_count_twice and counts_as_second else once
     extra, missing = changes - expected, expected - changes
 
     def harm(symptom: Symptom, run: RequestRun, about: Changes) -> Harm:
@@ -146,7 +153,7 @@ def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:
 
 def _harm_to_outside(runs: CrashRuns) -> Judgment | None:
     crashed, retried, once = runs.crashed, runs.retried, runs.once
-    if crashed.changes == once.changes and retried.changes != once.changes:
+    if runs.may_count_twice and crashed.changes == once.changes and retried.changes != once.changes:
         return None  # the retry counts as a second request, as it would if only the response had been lost
     attempts = [Attempt(calls) for calls in retried.effect_calls]
     repeated = surplus_effects(retried, attempts, once)

@@ -12,7 +12,6 @@ A *visit* is a row that a request looks up only to move its time. A second one i
 These are guesses, so they only ever make a note of an error.
 """
 
-import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -28,6 +27,7 @@ from fencepost.web.examination.changes import (
     Change,
     Changes,
     ChangeType,
+    assigned_columns,
     cells_of,
     inserted_tables,
     is_random,
@@ -37,8 +37,6 @@ from fencepost.web.examination.changes import (
 from fencepost.web.examination.testbed import RequestRun, queried_by
 from fencepost.web.examination.triage.harm import Harm, Judgment
 from fencepost.web.rules import Rule
-
-_ASSIGNMENTS = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 
 Cells = Mapping[str, str]
 View = Callable[[Changes], Changes]
@@ -131,8 +129,8 @@ def is_visit(table: str, alone: RequestRun, serial: RequestRun) -> bool:
     if not (rows and repeats and all(_is_record(definition, row) for row in rows)):
         return False
     others = [column for column, text in rows[0].items() if text != TIME]
-    assignments = " ".join(text for each in repeats for text in _ASSIGNMENTS.findall(each.request.text))
-    return bool(assignments) and not any(re.search(rf'\b{re.escape(name)}"?\s*=', assignments) for name in others)
+    assigned = {column for each in repeats for column in assigned_columns(each.request.text)}
+    return bool(assigned) and assigned.isdisjoint(others)
 
 
 def _trails(run: RequestRun) -> set[str]:

@@ -241,13 +241,13 @@ def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
         return None
     failed = [statement for statement in race.statements if statement.response.error]
     tables = {region.name for statement in failed[-1:] for region in statement.effects.regions}
-    subject = first_written(race, tables or tables_of(race.changes))
+    changes = race.changes
+    former_subject = first_written(race, tables or tables_of(changes))
     failure = failure_of(race)
     if failure is None:  # the application has chosen that answer
-        return Harm(Symptom.SERVER_ERROR, subject)
-    # Which side of a deadlock fails depends on the schedule.
-    locks = [locked_by(order.wanted) for order in failure.lock_orders]
-    changes = race.changes
+        return Harm(Symptom.SERVER_ERROR, former_subject)
+    subject = first_written(race, tables or tables_of(without_times(changes) or changes))
+    locks = [locked_by(order.wanted) for order in failure.lock_orders]  # which side fails depends on the schedule
     expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
     return Harm(
         Symptom.SERVER_ERROR,
@@ -255,5 +255,5 @@ def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
         changes - expected,
         expected - changes,
         rule=Rule.EXCEPTION,
-        former_subject=subject,
+        former_subject=former_subject,
     )

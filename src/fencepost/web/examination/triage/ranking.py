@@ -76,6 +76,8 @@ def rule_for_claim(race: RequestRun, recording: RecordedUnit, refusal: Outcome) 
     anything but the way to another page. If the refusal is a redirect too, that way is the verdict.
     """
     changes = race.changes
+    if not recording.kind.has_caller:
+        return Rule.UNANSWERED
     if refusal.reason is Reason.TOO_LATE:
         return Rule.HARM
     if recording.intent is Intent.DELETE:

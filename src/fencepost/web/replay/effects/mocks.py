@@ -11,10 +11,12 @@ from typing import Any
 
 from fencepost.web.instances import MOCK_MODULES
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
-from fencepost.web.replay.effects.names import kind_of_effect
+from fencepost.web.replay.effects.names import kind_of_effect, lock_among
 from fencepost.web.replay.effects.replacements import Replacement
 from fencepost.web.replay.effects.reporter import Reporter, mock_behind
+from fencepost.web.replay.effects.tasks import celery_task
 from fencepost.web.replay.messages import EffectKind
+from fencepost.web.workers import celery
 
 # ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent
 
@@ -29,6 +31,8 @@ class Double:
     names: tuple[str, ...]
     is_named: bool = False
     """Whether ``fencepost_effects`` names it."""
+    task: Any = None
+    """The Celery task that it is, or whose method it is."""
 
     @property
     def name(self) -> str:
@@ -55,16 +59,26 @@ def watch(reporter: Reporter, replacements: Sequence[Replacement], named: Sequen
     for replacement in replacements:
         substitute = replacement.substitute
         is_named = any(function is replacement.original or function is substitute for function in named)
-        double = Double(replacement.module, replacement.names, is_named)
+        double = Double(replacement.module, replacement.names, is_named, _task_of(replacement))
         if (mock := mock_behind(substitute)) is not None:
             doubles[id(mock)] = double
-        elif type(substitute) is FunctionType and double.kind is not None:
+        elif type(substitute) is FunctionType and (double.kind is not None or lock_among(double.names)):
             watched = _watched(reporter, substitute, lambda _arguments, double=double: double)  # type: ignore[misc]
             setattr(replacement.owner, replacement.attribute, watched)
     for name in MOCK_MODULES:
         if module := sys.modules.get(name):
             for mixin in (module.CallableMixin, module.AsyncMockMixin):
                 _watch_mocks(reporter, mixin, doubles)
+
+
+def _task_of(replacement: Replacement) -> Any:
+    module = sys.modules.get("celery.app.task")
+    for candidate in (replacement.owner, replacement.original):
+        # A proxy would pass `isinstance`, but so would a lazy object of Django load itself for it.
+        is_proxy = type(candidate).__module__ == "celery.local"
+        if module and (is_proxy or issubclass(type(candidate), module.Task)) and isinstance(candidate, module.Task):
+            return celery.registered(candidate.app, candidate.name)
+    return None
 
 
 def _watch_mocks(reporter: Reporter, mixin: Any, doubles: Mapping[int, Double]) -> None:
@@ -87,7 +101,7 @@ def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:
             names.insert(0, mock._mock_new_name)
         mock = mock._mock_new_parent
     root = doubles.get(id(mock), Double("", ()))
-    return Double(root.module, (*root.names, *names), root.is_named and not names)
+    return Double(root.module, (*root.names, *names), root.is_named and not names, root.task)
 
 
 class _Results:
@@ -139,6 +153,9 @@ def _watched(reporter: Reporter, function: Callable[..., Any], begin: Callable[[
 
 
 def _report(reporter: Reporter, double: Double, arguments: list[Any], options: dict[str, Any], result: object) -> None:
+    sets_missing_key = bool(options.get("nx"))  # in Redis
+    if lock := lock_among(double.names) or (double.name if sets_missing_key else ""):
+        reporter.report_mocked_lock(lock)
     if double.kind is None:
         return
     if double.is_http:
@@ -146,6 +163,10 @@ def _report(reporter: Reporter, double: Double, arguments: list[Any], options: d
             report_request(reporter, *_method_and_url(double.names[-1], arguments, options), options)
         return
     report = functools.partial(reporter.report, double.kind, double.name, {"*": arguments, **options})
+    if double.task is not None and double.names[-1] == "delay":
+        report = functools.partial(report, task=celery_task(double.task, arguments, options))
+    elif double.task is not None and double.names[-1] == "apply_async":
+        report = functools.partial(report, task=celery_task(double.task, *arguments, **options))
     if double.name.endswith("on_commit") and "django.db.transaction" in sys.modules:
         sys.modules["django.db.transaction"].on_commit(report)
     else:

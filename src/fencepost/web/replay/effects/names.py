@@ -1,4 +1,4 @@
-"""Tells from the name of a mocked function whether the real one has an effect."""
+"""Tells from the name of a mocked function whether the real one has an effect, or takes a lock."""
 
 import re
 from collections.abc import Sequence
@@ -16,6 +16,7 @@ _MESSAGE_VERBS = frozenset({"send", "sendmail", "resend", "notify"})
 _PAYMENT_VERBS = frozenset({"charge", "pay", "refund"})
 _GENERAL_VERBS = frozenset({"capture", "create", "execute", "handle", "issue", "make", "process", "send", "take"})
 _PAYMENT_NOUNS = frozenset({"charge", "payment", "payout", "refund", "transfer"})
+_LOCK_NOUNS = frozenset({"flock", "lock", "lockf", "mutex", "redlock", "semaphore", "setnx"})
 _STRIPE_VERBS = frozenset({"capture", "confirm", "create"})
 
 
@@ -34,6 +35,15 @@ def kind_of_effect(module: str, names: Sequence[str]) -> EffectKind | None:
     if function in _QUEUE_METHODS or verb in _QUEUE_VERBS or (function == "delay" and owners):
         return EffectKind.TASK
     return EffectKind.MAIL if verb in _MESSAGE_VERBS else None
+
+
+def lock_among(names: Sequence[str]) -> str:
+    """Return the name of the lock that a function seems to use, if any. ``lock_account`` is none."""
+    for end, name in enumerate(names, start=1):
+        adds_to_cache = name == "add" and end == len(names) and "cache" in _words("_".join(names))
+        if adds_to_cache or _LOCK_NOUNS.intersection(_words(name)[-1:]):
+            return ".".join(names[:end])
+    return ""
 
 
 def _words(name: str) -> list[str]:

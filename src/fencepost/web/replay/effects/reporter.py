@@ -14,7 +14,7 @@ from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.imports import when_imported
 from fencepost.web.instances import MOCK_MODULES
 from fencepost.web.replay.link import Link
-from fencepost.web.replay.messages import Effect, EffectKind
+from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, QueuedTask
 from fencepost.web.stacks import request_stack
 
 
@@ -23,11 +23,21 @@ class Reporter:
         self._link = link
         self._is_within_effect = contextvars.ContextVar("is_within_effect", default=False)
 
-    def report(self, kind: EffectKind, name: str, arguments: Mapping[str, Any], key: str = "") -> None:
+    def report(
+        self,
+        kind: EffectKind,
+        name: str,
+        arguments: Mapping[str, Any],
+        key: str = "",
+        task: QueuedTask | None = None,
+    ) -> None:
         """Take a step with an effect. ``key`` is its idempotency key, unless that is among the arguments."""
         if not self._is_within_effect.get():
             call = EffectCall(name, tuple(describe_arguments(arguments)), key or idempotency_key(dict(arguments)))
-            self._link.ask(Effect(kind, call, request_stack()))
+            self._link.ask(Effect(kind, call, request_stack(), task))
+
+    def report_mocked_lock(self, name: str) -> None:
+        self._link.ask(MockedLock(name))
 
     @contextlib.contextmanager
     def in_test_double(self, *, is_effect: bool) -> Iterator[None]:

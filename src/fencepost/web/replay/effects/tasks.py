@@ -1,16 +1,21 @@
 """Reports background tasks instead of running or publishing them.
 
 Tests often run tasks at once, within the request. In production, a worker does that later and in its own transaction.
+Each report says how to run the task, for ``examination/early_starts.py``.
 """
 
+import contextlib
 import functools
 import importlib
+import pickle
 import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NoReturn
 
 from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
-from fencepost.web.replay.messages import EffectKind
+from fencepost.web.replay.messages import EffectKind, QueuedTask
+from fencepost.web.units import Unit
+from fencepost.web.workers import celery, django_tasks, dramatiq, huey, rq
 
 _DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
 
@@ -55,6 +60,19 @@ def stub(reporter: Reporter) -> None:
         on_import(f"{package}.backends.immediate", functools.partial(_stub_immediate_backend, package))
 
 
+def celery_task(task: Any, args: Any = None, kwargs: Any = None, *_: object, **options: object) -> QueuedTask | None:
+    """The parameters are those of ``apply_async``. Return None if no worker may start the task at once."""
+    if options.get("countdown") or options.get("eta"):
+        return None
+    return _queued(task.name, celery.call_of, task, tuple(args or ()), dict(kwargs or {}))
+
+
+def _queued(name: str, load: Callable[..., Unit], *arguments: object) -> QueuedTask | None:
+    with contextlib.suppress(Exception):  # then no real queue would take its arguments, either
+        return QueuedTask(name, pickle.dumps(functools.partial(load, *arguments)))
+    return None
+
+
 def _enqueue(
     reporter: Reporter,
     name: str,
@@ -62,23 +80,26 @@ def _enqueue(
     kwargs: Mapping[str, object] | None = None,
     *_: object,
     task_id: str | None = None,
+    queued: QueuedTask | None = None,
     **__: object,
 ) -> PendingResult:
-    """The parameters after ``name`` are those of Celery."""
-    reporter.report(EffectKind.TASK, name, {"*": tuple(args or ()), **(kwargs or {})})
+    """Except for ``queued``, the parameters after ``name`` are those of Celery."""
+    reporter.report(EffectKind.TASK, name, {"*": tuple(args or ()), **(kwargs or {})}, task=queued)
     return PendingResult(reporter, name, task_id)
 
 
 def _stub_celery_tasks(reporter: Reporter, module: Any) -> None:
     def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
-        return _enqueue(reporter, task.name, *arguments, **options)
+        return _enqueue(reporter, task.name, *arguments, queued=celery_task(task, *arguments, **options), **options)
 
     replace_method(module.Task, "apply_async", apply_async)
 
 
 def _stub_celery_apps(reporter: Reporter, module: Any) -> None:
-    def send_task(_app: object, *arguments: Any, **options: Any) -> PendingResult:
-        return _enqueue(reporter, *arguments, **options)
+    def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> PendingResult:
+        task = celery.registered(app, name)
+        queued = celery_task(task, *arguments, **options) if task else None
+        return _enqueue(reporter, name, *arguments, queued=queued, **options)
 
     replace_method(module.Celery, "send_task", send_task)
 
@@ -93,26 +114,33 @@ def _stub_celery_workflows(reporter: Reporter, canvas: Any) -> None:
 
 def _stub_rq(reporter: Reporter, module: Any) -> None:
     def enqueue_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
+        queued = _queued(job.func_name, rq.call_of, job.func_name, job.args, job.kwargs, job.retries_left)
+        _enqueue(reporter, job.func_name, job.args, job.kwargs, queued=None if job.instance else queued)
+        return job
+
+    def schedule_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
         _enqueue(reporter, job.func_name, job.args, job.kwargs)
         return job
 
     replace_method(module.Queue, "enqueue_job", enqueue_job)
-    replace_method(module.Queue, "schedule_job", enqueue_job)
+    replace_method(module.Queue, "schedule_job", schedule_job)
 
 
 def _stub_dramatiq(reporter: Reporter, module: Any) -> None:
-    def send_with_options(actor: Any, *, args: Any = (), kwargs: Any = None, **_: object) -> Any:
-        _enqueue(reporter, actor.actor_name, args, kwargs)
+    def send_with_options(actor: Any, *, args: Any = (), kwargs: Any = None, delay: Any = None, **_: object) -> Any:
+        queued = _queued(actor.actor_name, dramatiq.call_of, actor.actor_name, args, kwargs or {})
+        _enqueue(reporter, actor.actor_name, args, kwargs, queued=None if delay else queued)
         return actor.message_with_options(args=args, kwargs=kwargs)
 
     replace_method(module.Actor, "send_with_options", send_with_options)
 
 
 def _stub_huey(reporter: Reporter, module: Any) -> None:
-    def enqueue(_huey: object, task: Any) -> PendingResult:
+    def enqueue(queue: Any, task: Any) -> PendingResult:
         if not isinstance(task, module.Task):  # a group of them
             return _enqueue(reporter, type(task).__name__)
-        return _enqueue(reporter, task.name, task.args, task.kwargs, task_id=task.id)
+        queued = None if task.eta else _queued(task.name, huey.call_of, queue.name, queue.serialize_task(task))
+        return _enqueue(reporter, task.name, task.args, task.kwargs, task_id=task.id, queued=queued)
 
     replace_method(module.Huey, "enqueue", enqueue)
 
@@ -124,7 +152,12 @@ def _watch_django_tasks(reporter: Reporter, signals: Any) -> None:
         is_installed = importlib.import_module("django.apps").apps.is_installed
         is_database_in_production = any(map(is_installed, _DATABASE_BACKENDS))
         if sender.__name__ == "DummyBackend" and not is_database_in_production:
-            _enqueue(reporter, task_result.task.module_path, task_result.args, task_result.kwargs)
+            task = task_result.task
+            call = (task.module_path, task_result.args, task_result.kwargs)
+            needs_worker = task.run_after or getattr(task, "takes_context", False)
+            _enqueue(
+                reporter, *call, queued=None if needs_worker else _queued(task.module_path, django_tasks.call_of, *call)
+            )
 
     signals.task_enqueued.connect(report, weak=False)
 

@@ -17,7 +17,8 @@ Invariants
 - This package only chooses paths. What it does with them passes the sandbox like any other call, so a function that
   bypasses it, or a mistake in it, ends the replay and does no harm.
 - A layer has a directory before it has anything in that directory.
-- A file operation is not a step. It belongs to the step before it, so races in files are not explored.
+- Of the operations on files, only a lock is a step. Any other belongs to the step before it, so races in files are not
+  explored.
 
 Rejected alternatives
 ---------------------

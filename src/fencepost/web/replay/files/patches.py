@@ -22,7 +22,8 @@ from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.web.replay.files.overlay import Overlay, Use
 from fencepost.web.replay.link import Link
-from fencepost.web.replay.messages import FileFailure
+from fencepost.web.replay.locks import using_file_lock
+from fencepost.web.replay.messages import FileFailure, Sleeping
 from fencepost.web.replay.sandbox import WRITING_FLAGS, open_by_full_path
 
 MAX_POLLS = 100
@@ -222,12 +223,14 @@ class FilePatches:
         path = self._resolve(descriptor) or path_of_descriptor(descriptor)
         if self._overlay.is_original(descriptor):  # another replay may have another copy of it
             self._link.give_up(f"locks the file {path} without writing it, {_NOT_EXPLORED}")
+        operation = name.rpartition(".")[2]
         if call.attempt is None:
-            return call.run()
-        try:
-            return call.attempt()
-        except LOCK_IS_HELD:  # by a replay that is paused
-            self._link.give_up(f"waits for a lock on the file {path}, {_NOT_EXPLORED}")
+            with using_file_lock(self._link, operation, path):
+                return call.run()
+        while True:  # the holder may be a replay that is paused, so this must not block
+            with contextlib.suppress(*LOCK_IS_HELD), using_file_lock(self._link, operation, path):
+                return call.attempt()
+            self._link.ask(Sleeping())
 
 
 class _Entry:

@@ -1,0 +1,53 @@
+"""Makes a step of each use of a lock that is neither in the database, nor in a cache, nor in Redis."""
+
+import functools
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from fencepost.web.replay.effects.reporter import on_import
+from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey
+from fencepost.web.stacks import request_stack
+
+_FREE = CacheEntry(None)
+_HELD = CacheEntry(b"", expires_at=0)
+"""It counts as expiring, since Huey's consumer can flush the locks of a dead worker when it starts."""
+
+
+@contextmanager
+def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
+    """The kernel has the lock. The scheduler must only know that this step conflicts with others on the same file."""
+    key = CacheKey(FILE_LOCKS, path)
+    link.ask(CacheAccess(operation, key.location, (key.name,), request_stack(), owner="fcntl"))
+    yield
+    link.ask(CacheChange({key: _FREE}))
+
+
+def share_huey_locks(link: Link) -> None:
+    """In a test, Huey has its locks in memory, of which each replay has a private copy."""
+    on_import("huey.api", functools.partial(_share_huey_locks, link))
+
+
+def _share_huey_locks(link: Link, module: Any) -> None:
+    def look(operation: str, lock: Any) -> tuple[CacheKey, bool]:
+        key = CacheKey("(huey)", lock._key)  # noqa: SLF001 - its name is not public
+        entries = link.ask(CacheAccess(operation, key.location, (key.name,), request_stack(), owner="lock")) or {}
+        return key, entries.get(key, _FREE) != _FREE
+
+    def acquire(lock: Any) -> bool:
+        key, is_held = look("acquire", lock)
+        if is_held:
+            raise module.TaskLockedException(f"unable to acquire lock {key.name}")
+        link.ask(CacheChange({key: _HELD}))
+        return True
+
+    def release(lock: Any, *_: object) -> None:
+        key, _is_held = look("release", lock)
+        link.ask(CacheChange({key: _FREE}))
+
+    locks = module.TaskLock
+    locks.__enter__ = lambda lock: acquire(lock) and lock
+    locks.acquire = acquire
+    locks.__exit__ = locks.clear = locks.release = release
+    locks.is_locked = locks.locked = lambda lock: look("is_locked", lock)[1]

@@ -1,0 +1,2 @@
+def charge(invoice, idempotency_key=None):
+    pass

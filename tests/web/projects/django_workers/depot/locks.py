@@ -1,0 +1,2 @@
+def billing_lock():
+    raise NotImplementedError("the tests replace this")
