@@ -37,6 +37,13 @@ class Result:
 
 
 @dataclass(frozen=True)
+class Recorded:
+    """A request that has no rows to run on yet."""
+
+    part: ActorPart
+
+
+@dataclass(frozen=True)
 class RequestActor:
     """An actor that serves a recorded request, in a new process each time."""
 

@@ -25,7 +25,7 @@ from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.recording.candidates import Candidate
 from fencepost.web.records import WITH_ERRORS, without_operation
-from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
+from fencepost.web.regression.actors import Dispatcher, Query, Recorded, RequestActor, Result, inconclusive
 from fencepost.web.regression.contentions import contention_again
 from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
@@ -85,27 +85,28 @@ class ReplayFixture:
 
     def recorded(
         self, endpoint: str, *, status: int | None = None, ordinal: int = 1, test: str | None = None
-    ) -> ActorPart:
+    ) -> Recorded:
         """Return an argument for ``pair``. ``test`` is one of those in the marker, and by default the first."""
         __tracebackhide__ = True
         original = self._originals.get(test or self._original.test)
         if original is None:
             raise Inconclusive(f"add {test} to the arguments of @pytest.mark.fencepost_replay")
         try:
-            return self._part_of(original.candidate(endpoint, None if status is None else str(status), ordinal))
+            candidate = original.candidate(endpoint, None if status is None else str(status), ordinal)
+            return Recorded(self._part_of(candidate))
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
 
-    def pair(self, first: ActorPart, second: ActorPart) -> list[RequestActor]:
+    def pair(self, first: Recorded, second: Recorded) -> list[RequestActor]:
         """Return two actors from two results of ``recorded``, and fill the copy with rows on which both work."""
         __tracebackhide__ = True
         if self._prepared is not None:
             raise Inconclusive("pair() chooses the rows, so it must come before any other request")
         try:
-            copy = self._copy_for(first)
-            self._workspace.prepare(second.replayer, copy)
+            copy = self._copy_for(first.part)
+            self._workspace.prepare(second.part.replayer, copy)
             declarations = self._workspace.options.declarations
-            stage = self._resources.enter_context(staged(copy, [first, second], declarations))
+            stage = self._resources.enter_context(staged(copy, [first.part, second.part], declarations))
         except NotExamined as obstacle:
             raise Inconclusive(f"the two requests cannot be staged: {obstacle}") from None
         self._hand_to_race(copy, stage.testbed)
