@@ -71,6 +71,16 @@ def test_a_task_starts_as_soon_as_it_is_enqueued(project):
     assert any("no test has called depot.jobs.renew" in caveat for caveat in outcome.report["caveats"])
 
 
+def test_tasks_and_commands_of_flask_get_their_application_context(project):
+    outcome = project("flask_tasks").run()
+    assert len(outcome.examined) == 4
+    assert outcome.symptoms() == {
+        "command sell": {"lost-update"},
+        "task bake": {"lost-update"},
+        "POST /batches": {"effect-before-commit", "server-error"},
+    }
+
+
 @pytest.mark.slow
 def test_the_regression_tests_of_tasks_pass_after_the_fixes(project):
     depot = project("django_workers")
