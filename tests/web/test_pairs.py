@@ -4,6 +4,7 @@ import json
 import random
 from itertools import combinations
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 import sqlalchemy
@@ -14,7 +15,8 @@ from fencepost.web.examination.changes import assigned_columns
 from fencepost.web.examination.pairs import pool as pools
 from fencepost.web.examination.pairs.footprints import Footprint, conflicts_between
 from fencepost.web.examination.pairs.pool import Member, Pool
-from fencepost.web.examination.pairs.staging import OWN_LOCKS
+from fencepost.web.examination.pairs.staging import OWN_LOCKS, _works_alone
+from fencepost.web.obstacles import Blocked, InternalFailure
 from fencepost.web.results import pair_of
 from fencepost.web.translation import Swap
 
@@ -153,6 +155,16 @@ def test_a_swap_permutes_its_values(seed):
     assert wanted.items() <= values.items()
     assert sorted(values) == sorted(values.values())
     assert all(swap.inverse["t.id"][new] == old for old, new in values.items())
+
+
+@pytest.mark.unit
+def test_a_bug_of_fencepost_is_not_taken_for_rows_that_do_not_fit():
+    def failing_with(obstacle):
+        return SimpleNamespace(run=mock.Mock(side_effect=obstacle), recover=lambda _parts: None)
+
+    assert not _works_alone(failing_with(Blocked("connects to a server")), None)
+    with pytest.raises(InternalFailure):
+        _works_alone(failing_with(InternalFailure("has hit a bug")), None)
 
 
 @pytest.mark.unit

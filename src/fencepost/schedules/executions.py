@@ -108,6 +108,7 @@ class Step:
     def shape(self) -> Hashable:
         """What must stay the same when the step is repeated. Values are left out, since they may be random."""
         request = self.action.request
+        # The text of an effect is a call, whose first argument follows its name without a space.
         verb = tuple(request.text.partition("(")[0].split(maxsplit=1)[:1]) if request else None
         # A driver begins more transactions on a new connection than on a used one, and each reads the clock.
         accesses = (access for access in self.footprint if access.space is not Space.CLOCK)

@@ -68,7 +68,7 @@ class ActorPart:
     checks_invariants: bool = False
     """Whether it does that in place of the request."""
     task: QueuedTask | None = None
-    """One that the request enqueues when it runs by itself, if this part runs that in its place."""
+    """If set, this actor is the worker that runs this task, which the request has enqueued."""
 
 
 @dataclass(frozen=True)
@@ -195,7 +195,11 @@ class Relay:
         return limit is not None and self._actor.step_count >= limit
 
     def _fault(self, message: object) -> Crash | InjectedError | None:
-        """After an exception, the replay is ended where its queue would retry it. If it gets there, it has crashed."""
+        """Return the reply that injects a fault, if it is time for one.
+
+        A task that only an exception makes run again gets that exception instead of a crash. It is ended, and counts as
+        crashed, when it asks its queue for a retry. If it never does, it has its ordinary outcome.
+        """
         if self._polls > MAX_POLLS:
             return Crash()
         if self._has_injected_error:
@@ -233,8 +237,7 @@ class Relay:
                 return self._use_redis(message)
             case Sleeping() | Retrying():
                 actor.note_sleep()
-                self._polls += had_tried_in_vain
-                return had_tried_in_vain
+                return self._note_poll(is_poll=had_tried_in_vain)
             case _:
                 assert_never(message)
         return None
@@ -244,11 +247,17 @@ class Relay:
         with self._actor.step(text):
             self._actor.respond(Response(details=details))
 
+    def _note_poll(self, *, is_poll: bool) -> bool:
+        """A sleep is a poll if it follows a vain attempt at a lock. The replay is told whether it is one."""
+        if is_poll:
+            self._polls += 1
+        return is_poll
+
     def _take_effect(self, effect: Effect) -> None:
         self._take_step(str(effect.call), effect.stack, details=effect)
         self._effects.append(effect)
         if effect.task is not None:
-            self._shared.tasks.setdefault(*effect.task)
+            self._shared.tasks.setdefault(effect.task.name, effect.task.message)
 
     def _access_cache(self, access: CacheAccess, previous: object) -> None:
         if not continues_memoization(access, previous):

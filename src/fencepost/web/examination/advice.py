@@ -7,7 +7,7 @@ from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.crashes import HarmfulCrash
-from fencepost.web.examination.failures import Conflict, Failure
+from fencepost.web.examination.failures import Failure, FailureCause
 from fencepost.web.examination.places import ReadWindow, Step
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun
@@ -31,13 +31,13 @@ _STALE_DESPITE_LOCK = (
 _WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
 _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
 _IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
-_FOR_CONFLICTS = {
-    Conflict.DUPLICATE_KEY: (
+_FOR_FAILURES = {
+    FailureCause.DUPLICATE_KEY: (
         "write within {savepoint}, catch the IntegrityError, and continue as if the other one had finished first"
     ),
-    Conflict.DEADLOCK: "take the locks in the same order everywhere; sort the rows of one table by their key",
-    Conflict.ABORTED: "catch the error, and run the whole transaction again",
-    Conflict.STALE_ROW: "lock the row when you first read it, or handle the case that it has changed or gone since",
+    FailureCause.DEADLOCK: "take the locks in the same order everywhere; sort the rows of one table by their key",
+    FailureCause.ABORTED: "catch the error, and run the whole transaction again",
+    FailureCause.STALE_ROW: "lock the row when you first read it, or handle the case that it has changed or gone since",
 }
 
 
@@ -65,7 +65,7 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
     """The text depends on nothing but the remedy, so that the reports can fold the findings that share one."""
     savepoint = "transaction.atomic()" if orm is OrmName.DJANGO else "session.begin_nested()"
-    return _FOR_CONFLICTS[failure.conflict].format(savepoint=savepoint)
+    return _FOR_FAILURES[failure.cause].format(savepoint=savepoint)
 
 
 def advice_for_early_start(orm: OrmName) -> str:

@@ -41,7 +41,7 @@ class EarlyTask:
 
 @dataclass(frozen=True)
 class EarlyStart:
-    """What has become of one."""
+    """The result of starting one task early: the number of schedules, and the worst harm if there is any."""
 
     schedules: int
     race: HarmfulRace | None = None

@@ -169,8 +169,8 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
 
 
 def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replayer) -> Finding:
-    ours, theirs = "AB" if parts[0].replayer is host else "BA"
-    note = f"this ran on the rows that {ours} has found in {host.recording.test}, which stood for those of {theirs}"
+    host_name = "A" if parts[0].replayer is host else "B"
+    note = f"both ran on the rows that {host_name} has found in {host.recording.test}"
     return replace(finding, diagnostic=replace(finding.diagnostic, notes=[*finding.diagnostic.notes, note]))
 
 

@@ -14,7 +14,7 @@ ADVISORY_LOCK = "an advisory lock"
 _CONSTRAINT = re.compile(r'constraint "([^"]+)"')
 
 
-class Conflict(Enum):
+class FailureCause(Enum):
     """Each has its own remedy."""
 
     DUPLICATE_KEY = auto()
@@ -25,11 +25,11 @@ class Conflict(Enum):
     """A row has vanished or changed, whether the database notices that or the application."""
 
 
-_CONFLICTS = {
-    Refusal.UNIQUE_VIOLATION: Conflict.DUPLICATE_KEY,
-    Refusal.DEADLOCK: Conflict.DEADLOCK,
-    Refusal.SERIALIZATION_FAILURE: Conflict.ABORTED,
-    Refusal.LOCK_NOT_AVAILABLE: Conflict.ABORTED,
+_CAUSES = {
+    Refusal.UNIQUE_VIOLATION: FailureCause.DUPLICATE_KEY,
+    Refusal.DEADLOCK: FailureCause.DEADLOCK,
+    Refusal.SERIALIZATION_FAILURE: FailureCause.ABORTED,
+    Refusal.LOCK_NOT_AVAILABLE: FailureCause.ABORTED,
 }
 
 
@@ -42,10 +42,9 @@ class LockOrder(NamedTuple):
 
 @dataclass(frozen=True)
 class Failure:
-    actor: int
     exception: str
     """The name of its class."""
-    conflict: Conflict
+    cause: FailureCause
     constraint: str = ""
     is_consequence: bool = False
     """Whether the application has caught the error of the database, and has then failed in another way."""
@@ -62,7 +61,7 @@ def failure_of(run: RequestRun) -> Failure | None:
 
 
 def locked_by(statement: Statement) -> str:
-    """Return a table, or ``ADVISORY_LOCK``, or nothing."""
+    """Return the table in which a statement takes a lock, or ``ADVISORY_LOCK``. It is empty if there is no lock."""
     effects = statement.effects
     tables = effects.written_tables or {region.name for region in effects.locks}
     return min(tables, default=ADVISORY_LOCK if effects.advisory_locks else "")
@@ -72,13 +71,19 @@ def _failure(run: RequestRun, actor: int, error: str) -> Failure:
     exception = error.partition(":")[0]
     refused = [each for each in run.statements if each.actor == actor and each.response.error]
     if not refused:
-        return Failure(actor, exception, Conflict.STALE_ROW)
+        return Failure(exception, FailureCause.STALE_ROW)
     raised = next((each for each in reversed(refused) if str(each.response.error) in error), None)
-    cause = raised or refused[0]  # the later ones only find the transaction aborted
-    conflict = _CONFLICTS[cause.response.refusal] if cause.response.refusal else Conflict.STALE_ROW
-    constraint = _CONSTRAINT.search(str(cause.response.error))
-    orders = _lock_orders(run, cause) if conflict is Conflict.DEADLOCK else ()
-    return Failure(actor, exception, conflict, constraint[1] if constraint else "", raised is None, orders)
+    statement = raised or refused[0]  # the later ones only find the transaction aborted
+    refusal = statement.response.refusal
+    cause = _CAUSES[refusal] if refusal else FailureCause.STALE_ROW
+    constraint = _CONSTRAINT.search(str(statement.response.error))
+    return Failure(
+        exception,
+        cause,
+        constraint=constraint[1] if constraint else "",
+        is_consequence=raised is None,
+        lock_orders=_lock_orders(run, statement) if cause is FailureCause.DEADLOCK else (),
+    )
 
 
 def _lock_orders(run: RequestRun, victim: Statement) -> tuple[LockOrder, ...]:

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.findings.kinds import Symptom
-from fencepost.web.examination.failures import Conflict, Failure, locked_by
+from fencepost.web.examination.failures import Failure, FailureCause, locked_by
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.findings import Scenario
 from fencepost.web.records import RecordedUnit
@@ -93,7 +93,7 @@ def _describe_failure(failure: Failure) -> str:
             return f"they deadlock, since they lock rows of {orders[0][0]} in opposite orders"
         sides = [f"{name} locks {held} and then {wanted}" for name, (held, wanted) in zip("AB", orders, strict=True)]
         return f"they deadlock: {', but '.join(sides)}"
-    if failure.conflict is Conflict.DEADLOCK:
+    if failure.cause is FailureCause.DEADLOCK:
         return f"they deadlock, and one fails with {failure.exception}"
     if not failure.constraint:
         return f"one fails with {failure.exception}"

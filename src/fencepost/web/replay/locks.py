@@ -46,8 +46,12 @@ def _share_huey_locks(link: Link, module: Any) -> None:
         key, _is_held = look("release", lock)
         link.ask(CacheChange({key: _FREE}))
 
+    def enter(lock: Any) -> Any:
+        acquire(lock)
+        return lock
+
     locks = module.TaskLock
-    locks.__enter__ = lambda lock: acquire(lock) and lock
+    locks.__enter__ = enter
     locks.acquire = acquire
     locks.__exit__ = locks.clear = locks.release = release
     locks.is_locked = locks.locked = lambda lock: look("is_locked", lock)[1]

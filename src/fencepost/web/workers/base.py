@@ -22,7 +22,7 @@ MAX_ATTEMPTS = 3
 NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
 
 _REFUSALS = ("LockError", "SystemExit", "TaskLockedException")
-"""The locks of redis-py and of Huey raise these from code that does not count as being under test."""
+"""These are deliberate although no ``raise`` under test is behind them: a lock of redis-py or Huey, or ``sys.exit``."""
 _RETURNS = Outcome(Ending.ACCEPTED, "returns")
 _POSTPONED = Outcome(Ending.REFUSED, "is retried later", reason=Reason.POSTPONED)
 

@@ -20,7 +20,7 @@ def hook(record: Record, path: str) -> Iterator[None]:
     """Import nothing, which might change what the tests do. So any part of the path may turn out to be the module."""
     names = path.split(".")
     with contextlib.ExitStack() as stack:
-        for end in range(max(len(names) - 2, 1), len(names)):
+        for end in range(max(len(names) - 2, 1), len(names)):  # the module of a class, or that of a function
             patch = functools.partial(_patch, record, path, names[end:])
             stack.enter_context(when_imported(".".join(names[:end]), patch))
         yield
@@ -43,6 +43,6 @@ def _patch(record: Record, path: str, names: list[str], module: ModuleType) -> c
     recorded = recording(function, describe, record)
     if not classes:
         return patched_everywhere({function: recorded})
-    return patched(
-        owner, name, type(attribute)(recorded) if isinstance(attribute, staticmethod | classmethod) else recorded
-    )
+    if isinstance(attribute, staticmethod | classmethod):
+        return patched(owner, name, type(attribute)(recorded))
+    return patched(owner, name, recorded)

@@ -14,7 +14,8 @@ back in results. So it sends the very same request, with its own cookies and ids
 Invariants
 ----------
 - No row of the host is changed, so both requests see a state that a real test has made, apart from the added rows.
-- No column is translated that one of the requests changes. Each sees the true value of whatever they race on.
+- Apart from foreign keys, no column is translated that one of the requests changes. So each sees the true value of
+  whatever they race on.
 - An alignment is only a guess. It is used if both requests then do by themselves what they did in their tests.
 """
 
@@ -131,7 +132,7 @@ class _Matching:
                 self.match(parent, our_parents[key])
 
     def _namesakes(self, row: TableRow) -> Iterator[TableRow]:
-        """Yield the rows beside which this one could not be added. An id that a sequence has drawn means nothing."""
+        """Yield the host's rows with which this one shares a unique key. Equal ids from a sequence are only chance."""
         cells = self._cells_as_host(row)
         table = self._theirs.tables[row.table]
         for unique in table.unique_keys:

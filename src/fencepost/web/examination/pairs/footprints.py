@@ -46,8 +46,8 @@ class Footprint:
         return self.updated | self.inserted | self.deleted
 
 
-class Hazard(IntEnum):
-    """The one that people report most often comes first."""
+class ConflictKind(IntEnum):
+    """In the order in which pairs are chosen. The more specific a conflict is, the more likely it is a bug."""
 
     LOCK_ORDER = auto()
     ROW_ORDER = auto()
@@ -65,44 +65,45 @@ class Hazard(IntEnum):
 
 
 class Conflict(NamedTuple):
-    hazard: Hazard
+    kind: ConflictKind
     subject: Hashable
-    """Two conflicts with the same hazard and subject are likely to have the same fix."""
+    """Two conflicts with the same kind and subject are likely to have the same fix."""
 
 
 def conflicts_between(one: Footprint, other: Footprint) -> list[Conflict]:
     """Return the most promising first."""
     found = {*_conflicts(one, other), *_conflicts(other, one)}
-    return sorted(found, key=lambda conflict: (conflict.hazard, str(conflict.subject)))
+    return sorted(found, key=lambda conflict: (conflict.kind, str(conflict.subject)))
 
 
 def conflicts_between_payloads(one: Footprint, other: Footprint) -> list[Conflict]:
     """For two requests to one endpoint that write alike, return only what a double submit cannot show.
 
-    Two clicks lock their rows in the same order. And they collide on the first row that they create, such as the event
-    of a webhook, where two payloads get as far as one that they have in common.
+    Two identical requests lock their rows in the same order, so they cannot deadlock on those. They also collide on the
+    first row that they insert, such as the event of a webhook. Two different payloads get past that row, and may
+    collide on a later one that they share.
     """
-    conflicts = [Conflict(Hazard.ROW_ORDER, table) for table in sorted(one.locked_in_turn & other.locked_in_turn)]
+    conflicts = [Conflict(ConflictKind.ROW_ORDER, table) for table in sorted(one.locked_in_turn & other.locked_in_turn)]
     common = {region.name for region in one.sought & other.sought}
     if any(region.name not in common for region in one.sought):
-        conflicts += [Conflict(Hazard.SAME_TABLE, table) for table in sorted(common)]
+        conflicts += [Conflict(ConflictKind.SAME_TABLE, table) for table in sorted(common)]
     return conflicts
 
 
 def _conflicts(ours: Footprint, theirs: Footprint) -> Iterator[Conflict]:
     for held, wanted in ours.lock_orders:
         if (wanted, held) in theirs.lock_orders:
-            yield Conflict(Hazard.LOCK_ORDER, tuple(sorted((held, wanted))))
+            yield Conflict(ConflictKind.LOCK_ORDER, tuple(sorted((held, wanted))))
     for table in ours.locked_in_turn & theirs.locked_in_turn:
-        yield Conflict(Hazard.ROW_ORDER, table)
+        yield Conflict(ConflictKind.ROW_ORDER, table)
     for table, column in ours.changed & theirs.changed:
         if table in ours.read:
-            yield Conflict(Hazard.SAME_COLUMN, (table, column))
+            yield Conflict(ConflictKind.SAME_COLUMN, (table, column))
     for table in ours.deleted & (theirs.updated | theirs.referenced):
-        yield Conflict(Hazard.VANISHING_ROW, table)
+        yield Conflict(ConflictKind.VANISHING_ROW, table)
     for cell in ours.written_back.keys() & theirs.changed:
-        yield Conflict(Hazard.WHOLE_ROW, ours.written_back[cell])
+        yield Conflict(ConflictKind.WHOLE_ROW, ours.written_back[cell])
     for table in ours.inserted & ours.read & theirs.inserted & theirs.read:
-        yield Conflict(Hazard.SAME_TABLE, table)
+        yield Conflict(ConflictKind.SAME_TABLE, table)
     if theirs.read & ours.written:
-        yield from (Conflict(Hazard.SKEW, table) for table in ours.read & theirs.written)
+        yield from (Conflict(ConflictKind.SKEW, table) for table in ours.read & theirs.written)

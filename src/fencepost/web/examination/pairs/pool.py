@@ -24,8 +24,8 @@ from typing import NamedTuple
 from fencepost.web.channel import Channel
 from fencepost.web.examination.pairs.footprints import (
     Conflict,
+    ConflictKind,
     Footprint,
-    Hazard,
     conflicts_between,
     conflicts_between_payloads,
 )
@@ -36,7 +36,9 @@ MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
 """By default, the budget is ``MIN_PAIRS``, and one more for so many requests. A pair costs about as much as one."""
 MAX_MEMBERS = 48
+"""Each member is a process and a socket. Together with those of the backlog, they stay below the usual limits."""
 MIN_MEMBERS = 8
+"""So many stay even if they exceed the bound on memory, or a large application would get no pairs."""
 MAX_MEMORY_BYTES = 4 * 2**30
 """As for the backlog, this counts the pages that a checkpoint still shares with its test."""
 
@@ -45,7 +47,7 @@ MAX_MEMORY_BYTES = 4 * 2**30
 class Member:
     recording: RecordedUnit
     checkpoint: Channel
-    """It can branch."""
+    """The channel to the checkpoint itself, from which each pair gets a new branch."""
     memory_bytes: int
     is_survey: bool
     footprint: Footprint | None = None
@@ -81,11 +83,13 @@ class Pool:
     @property
     def left_out(self) -> set[Pair]:
         return {
-            pair for pair, found in self._seen.items() if pair not in self._taken and any(map(self._is_open, found))
+            pair
+            for pair, found in self._seen.items()
+            if pair not in self._taken and any(_is_open(each, self._turns) for each in found)
         }
 
     def exclude(self, pair: Pair) -> None:
-        """For two requests of one test, which are raced in any case."""
+        """Never choose this pair. It is of one test, and is raced whatever the budget is."""
         self._taken.add(pair)
 
     def add(self, member: Member) -> Iterator[Choice]:
@@ -100,7 +104,8 @@ class Pool:
                 self._conflicts[member, other] = found
         self._entries.append(entry)
         self._members[member] = entry
-        self._requests += not member.is_survey
+        if not member.is_survey:
+            self._requests += 1
         while self._is_overfull():
             oldest = next(iter(self._members))
             yield from self._take([each for each in self._best() if oldest in each[0]])
@@ -116,9 +121,6 @@ class Pool:
         is_large = sum(member.memory_bytes for member in self._members) > MAX_MEMORY_BYTES
         return len(self._members) > (MIN_MEMBERS if is_large else MAX_MEMBERS)
 
-    def _is_open(self, conflict: Conflict) -> bool:
-        return conflict.hazard is not Hazard.WHOLE_ROW or not self._turns[conflict]
-
     def _best(self) -> list[tuple[Choice, Conflict]]:
         """Return as many pairs as are left of the budget, each with the conflict for which it is chosen."""
         budget = MIN_PAIRS + self._requests // REQUESTS_PER_PAIR if self._limit is None else self._limit
@@ -131,7 +133,7 @@ class Pool:
                 for choice, found in self._conflicts.items()
                 if _pair(choice) not in taken
                 for conflict in found
-                if conflict.hazard is not Hazard.WHOLE_ROW or not turns[conflict]
+                if _is_open(conflict, turns)
             ]
             if not options:
                 break
@@ -154,12 +156,17 @@ class Pool:
         member.checkpoint.close()
 
 
+def _is_open(conflict: Conflict, turns: Counter[Conflict]) -> bool:
+    """Return whether a conflict may get another pair. A line that saves a whole row gets only one."""
+    return conflict.kind is not ConflictKind.WHOLE_ROW or not turns[conflict]
+
+
 def _rank(
     turns: Counter[Conflict], appearances: Counter[str], option: tuple[Choice, Conflict]
 ) -> tuple[int, int, int, Pair]:
     choice, conflict = option
     pair = _pair(choice)
-    return turns[conflict], conflict.hazard, sum(appearances[endpoint] for endpoint in pair), pair
+    return turns[conflict], conflict.kind, sum(appearances[endpoint] for endpoint in pair), pair
 
 
 def _pair(choice: Choice) -> Pair:
@@ -169,6 +176,8 @@ def _pair(choice: Choice) -> Pair:
 def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
     if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
         return []  # a task cannot start before it is enqueued
-    are_alike = one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint)
-    found = (conflicts_between_payloads if are_alike else conflicts_between)(one.footprint, other.footprint)
-    return [conflict for conflict in found if conflict.hazard is not Hazard.ROW_ORDER or one.test == other.test]
+    if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):
+        found = conflicts_between_payloads(one.footprint, other.footprint)
+    else:
+        found = conflicts_between(one.footprint, other.footprint)
+    return [conflict for conflict in found if conflict.kind is not ConflictKind.ROW_ORDER or one.test == other.test]

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from fencepost.schedules.executions import Inconclusive
 from fencepost.schedules.footprints import Region, Space
 from fencepost.web.examination.actors import CACHE_REGION, ActorPart
 from fencepost.web.examination.copies import Copy
@@ -13,7 +14,7 @@ from fencepost.web.examination.pairs.alignment import Alignment, align
 from fencepost.web.examination.preparation import obstacle_of, testbed_with, usual_testbed
 from fencepost.web.examination.redis_relay import REDIS_REGION
 from fencepost.web.examination.testbed import RequestRun, Testbed
-from fencepost.web.obstacles import Mismatch, Unstaged
+from fencepost.web.obstacles import InternalFailure, Mismatch, NotExamined, Unstaged
 from fencepost.web.options import Declarations
 from fencepost.web.replay.messages import FILE_LOCKS
 
@@ -73,20 +74,29 @@ def _alignments(own_runs: Sequence[RequestRun]) -> Iterator[tuple[int, Alignment
 
 
 def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> Stage | str:
-    """Return what is wrong if these rows will not do. The guest is the more likely to fail."""
+    """Return a stage with these rows, or why there is none. The guest is more likely to fail, so it goes first."""
     for part in (parts[1 - host], parts[host]):
-        works = False
-        with testbed.ignoring_obstacle([part]):  # the rows may lead it elsewhere
-            works = obstacle_of(testbed.run(part), part) is None
-        if not works:
+        if not _works_alone(testbed, part):
             return NO_COMMON_ROWS
-    one, other = alone = [testbed.run(part) for part in parts]
+    alone = [testbed.run(part) for part in parts]
+    one, other = alone
     if not (_disturbs(one, other) and _disturbs(other, one)):
         return NO_CONFLICT
     our_locks, their_locks = map(_named_locks, alone)
     if parts[1 - host].translation and our_locks and their_locks and our_locks.isdisjoint(their_locks):
         return OWN_LOCKS
     return Stage(testbed, parts, alone, host)
+
+
+def _works_alone(testbed: Testbed, part: ActorPart) -> bool:
+    """On rows of another test, a request may take a branch that cannot be replayed. That only rules out these rows."""
+    try:
+        return obstacle_of(testbed.run(part), part) is None
+    except InternalFailure:
+        raise
+    except (NotExamined, Inconclusive):
+        testbed.recover([part])
+        return False
 
 
 def _disturbs(writer: RequestRun, other: RequestRun) -> bool:

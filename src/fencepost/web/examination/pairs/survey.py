@@ -57,7 +57,7 @@ def _saved_columns(once: RequestRun) -> Iterator[tuple[Column, CallSite | None]]
 
 
 def _locks(once: RequestRun) -> list[_Lock]:
-    """Nobody else can wait for that of a new row."""
+    """Return the row locks in their order. Inserts are left out, since no other request can see the new row."""
     return [
         _Lock(each.committed, region)
         for each in once.statements

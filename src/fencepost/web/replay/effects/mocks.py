@@ -74,7 +74,7 @@ def watch(reporter: Reporter, replacements: Sequence[Replacement], named: Sequen
 def _task_of(replacement: Replacement) -> Any:
     module = sys.modules.get("celery.app.task")
     for candidate in (replacement.owner, replacement.original):
-        # A proxy would pass `isinstance`, but so would a lazy object of Django load itself for it.
+        # Only `isinstance` sees through Celery's proxy for a task, but it would make any other lazy object load itself.
         is_proxy = type(candidate).__module__ == "celery.local"
         if module and (is_proxy or issubclass(type(candidate), module.Task)) and isinstance(candidate, module.Task):
             return celery.registered(candidate.app, candidate.name)
