@@ -18,7 +18,7 @@ CAUSES = {
     "overdraw": ("check-then-act", "a conditional update"),
     "redeem": ("check-then-act", "a conditional update"),
     "book": ("check-then-act", "add a constraint"),
-    "register": ("check-then-act", "catch the error"),
+    "register": ("check-then-act", "catch the IntegrityError"),
 }
 """The kind of each function's bug, and a part of the advice."""
 

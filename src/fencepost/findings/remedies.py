@@ -19,6 +19,7 @@ class _Terms:
     relative_update: str
     transaction: str
     after_commit: str
+    catch_duplicate: str
 
 
 _TERMS = {
@@ -28,6 +29,7 @@ _TERMS = {
         relative_update="an expression such as SET n = n + 1",
         transaction="one transaction, and roll it back on any exception",
         after_commit="after the commit and outside of any retry loop, or pass it an idempotency_key",
+        catch_duplicate="catch the error of the constraint",
     ),
     DataLayer.DJANGO: _Terms(
         lock="select_for_update() inside transaction.atomic()",
@@ -35,6 +37,7 @@ _TERMS = {
         relative_update="an F() expression, and save(update_fields=...) for the other columns",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
+        catch_duplicate="write within transaction.atomic(), catch the IntegrityError",
     ),
     DataLayer.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",
@@ -42,6 +45,7 @@ _TERMS = {
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
+        catch_duplicate="write within session.begin_nested(), catch the IntegrityError",
     ),
 }
 
@@ -132,7 +136,7 @@ _BY_ANOMALY: Mapping[tuple[Kind, Anomaly | None], _Texts] = {
         )
     },
     (Kind.CHECK_THEN_ACT, Anomaly.UNHANDLED_REFUSAL): {
-        POSTGRESQL: "catch the error of the constraint, and continue as if the other call had finished first"
+        POSTGRESQL: "{catch_duplicate}, and continue as if the other one had finished first"
     },
     (Kind.RACE_CONDITION, Anomaly.UNHANDLED_REFUSAL): {
         None: "catch the error and retry the transaction, or take locks first, and in one order"

@@ -32,9 +32,6 @@ _WRITES_BACK = "save only the columns that the request changes; it now also writ
 _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
 _IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
 _FOR_FAILURES = {
-    FailureCause.DUPLICATE_KEY: (
-        "write within {savepoint}, catch the IntegrityError, and continue as if the other one had finished first"
-    ),
     FailureCause.DEADLOCK: "take the locks in the same order everywhere; sort the rows of one table by their key",
     FailureCause.ABORTED: "catch the error, and run the whole transaction again",
     FailureCause.STALE_ROW: "lock the row when you first read it, or handle the case that it has changed or gone since",
@@ -64,8 +61,9 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
     """The text depends on nothing but the remedy, so that the reports can fold the findings that share one."""
-    savepoint = "transaction.atomic()" if orm is OrmName.DJANGO else "session.begin_nested()"
-    return _FOR_FAILURES[failure.cause].format(savepoint=savepoint)
+    if failure.cause is FailureCause.DUPLICATE_KEY:
+        return remedy_for(Kind.CHECK_THEN_ACT, _LAYERS[orm], anomaly=Anomaly.UNHANDLED_REFUSAL)
+    return _FOR_FAILURES[failure.cause]
 
 
 def advice_for_early_start(orm: OrmName) -> str:
