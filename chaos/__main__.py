@@ -10,7 +10,14 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from chaos.experiments import claim_concurrently, die_after_sending, kill_at_hook
+from chaos.experiments import (
+    claim_concurrently,
+    die_after_sending,
+    die_before_ack,
+    kill_at_hook,
+    kill_while_creating,
+    leave_hot_journal,
+)
 from chaos.process import Failure
 from chaos.targets import Client, Target, Worker
 from chaos.trial import new_trial
@@ -97,15 +104,19 @@ def selected_targets(options: argparse.Namespace) -> list[Target]:
 
 
 def experiments(target: Target, seed: int, rounds: int) -> Iterator[Experiment]:
-    """Yield an experiment for every fault hook and, for a worker, the two experiments with two processes."""
+    """Yield an experiment for every fault hook, and then the other experiments for this program."""
     for operation, hooks in target.model.HOOKS.items():
         for hook in hooks:
             random = Random(f"{seed} {operation} {hook}")  # one per row, so that a failure cannot affect other rows
             run = partial(kill_at_hook, target, operation, hook, rounds, random)
             yield Experiment(f"SIGKILL {operation} at {hook}", run)
+    yield Experiment("SIGKILL while creating the tables", partial(kill_while_creating, target))
+    yield Experiment("SIGKILL leaves a hot journal", partial(leave_hot_journal, target))
     if isinstance(target, Worker):
         yield Experiment("two processes claim concurrently", partial(claim_concurrently, target))
         yield Experiment("a worker dies after sending", partial(die_after_sending, target))
+    else:
+        yield Experiment("a client dies before its ACK", partial(die_before_ack, target))
 
 
 def run_and_print(experiment: Experiment) -> bool:

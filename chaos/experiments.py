@@ -1,17 +1,22 @@
-"""The experiments: a SIGKILL at a fault hook, two concurrent claims, and a worker that dies after sending.
+"""The experiments: a SIGKILL at a fault hook or elsewhere, two concurrent claims, and a death at the worst moment.
 
 Each experiment returns a summary of what it saw, or raises ``Failure``.
 """
 
+import asyncio
+import queue
+import sqlite3
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from random import Random
 from types import ModuleType
 from typing import Any
+from unittest import mock
 
-from chaos.process import Failure, Paused, Raised, Result, Returned
-from chaos.receiver import post, running_receiver
-from chaos.targets import Call, Fault, Target
+from chaos.process import TIMEOUT_S, Failure, Paused, Process, Raised, Result, Returned
+from chaos.servers import HOST, Publisher, Receiver, post, running
+from chaos.targets import Call, Fault, Target, Worker
 from chaos.trial import Trial, new_trial
 
 MAX_WARM_UP_CALLS = 12
@@ -83,6 +88,89 @@ def _random_calls_ending_in(operation: str, target: Target, random: Random) -> l
             return calls
 
 
+# A SIGKILL while the tables are created
+
+
+def kill_while_creating(target: Target) -> str:
+    """Kill a process at every SQL statement with which it opens a new file. The next process must not notice."""
+    kills = 0
+    while True:
+        with new_trial(target) as trial:
+            if not _crash_while_opening(trial, statements=kills + 1):
+                break
+            kills += 1
+            tables = _tables(trial.database) & set(trial.state._fields)
+            if isinstance(target, Worker) and len(tables) == 1:  # the client's exercise does not require this
+                raise Failure(f"only the table {tables.pop()} exists, expected both or neither")
+            _recover(trial, target.next_write(trial.state))
+    if kills == 0:
+        raise Failure("opening a new file executed no SQL statement on a connection from sqlite3.connect")
+    return f"recovered in {kills} of {kills} kills"
+
+
+def _crash_while_opening(trial: Trial, statements: int) -> bool:
+    """Kill a process before that many statements have run. Return False if it needs fewer."""
+    with new_trial(trial.target) as elsewhere, elsewhere.start_process() as victim:
+        trial.log(f"a process opens a new file, to be killed at SQL statement number {statements}")
+        victim.begin(partial(_open_step_by_step, trial.target, trial.database))
+        return _advance(victim, statements)
+
+
+def _advance(process: Process, steps: int) -> bool:
+    """Resume a call that many times, and return whether it is still running."""
+    return all(isinstance(process.step(), Paused) for _ in range(steps))
+
+
+def _open_step_by_step(target: Target, database: Path, _module: ModuleType, pause: Fault) -> None:
+    """Open the database, and pause before each statement. This runs in a child process."""
+    connect = sqlite3.connect
+
+    def connect_and_trace(*arguments: Any, **keywords: Any) -> sqlite3.Connection:
+        con: sqlite3.Connection = connect(*arguments, **keywords)
+        con.set_trace_callback(pause)
+        return con
+
+    # The program creates the connection itself. It is imported again, in case it says `from sqlite3 import connect`.
+    with mock.patch("sqlite3.connect", connect_and_trace):
+        target.open(target.load(), database).close()
+
+
+def _tables(database: Path) -> set[str]:
+    with closing(sqlite3.connect(database)) as con:
+        return {name for (name,) in con.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
+
+
+# A SIGKILL that leaves a hot journal
+
+
+def leave_hot_journal(target: Target) -> str:
+    """Kill a process when half of its transaction is in the database file. The next one must roll that back."""
+    with new_trial(target) as trial, trial.start_process() as victim, trial.start_process() as survivor:
+        trial.check_call(victim, target.next_write(trial.state))
+        trial.log("a process deletes all rows, to be killed before its COMMIT")
+        victim.begin(partial(_overflow_the_cache, trial.database, trial.state._fields))
+        victim.run_to_hook("before-commit")
+        victim.kill()
+
+        if isinstance(target, Worker):
+            trial.log(f"run_file as bob at {START_MS} ms")
+            result = survivor.call(partial(_run_file, trial.database, None, "bob", START_MS))
+            trial.check_result(Call("run_once", "bob", START_MS, ACCEPTED, START_MS, JITTER, LEASE_MS), result)
+        _recover(trial, target.next_write(trial.state))
+    return "rolled back"
+
+
+def _overflow_the_cache(database: Path, tables: tuple[str, ...], _module: ModuleType, pause: Fault) -> None:
+    """Change more pages than SQLite can hold, so that it writes them before the COMMIT. This runs in a child."""
+    con = sqlite3.connect(database, isolation_level=None)
+    con.execute("PRAGMA cache_size = 1")
+    con.execute("BEGIN")
+    for table in tables:
+        con.execute(f"DELETE FROM {table}")  # noqa: S608 - the names are the model's
+    con.execute("CREATE TABLE ballast AS SELECT zeroblob(1000000)")
+    pause("before-commit")
+
+
 # Two processes claim concurrently
 
 
@@ -115,9 +203,8 @@ def _interleave_claims(trial: Trial, steps: int) -> None:
         trial.check_call(alice, ENQUEUE)
         trial.log(f"{ALICE_CLAIMS}, paused at SQL statement or hook number {steps}")
         alice.begin(ALICE_CLAIMS)
-        for _ in range(steps):
-            if not isinstance(alice.step(), Paused):
-                return  # this claim was shorter than the one that was counted
+        if not _advance(alice, steps):
+            return  # this claim was shorter than the one that was counted
 
         bob_result = bob.call(BOB_CLAIMS)
         trial.log(f"concurrently, {BOB_CLAIMS} {bob_result}")
@@ -149,7 +236,7 @@ def die_after_sending(target: Target) -> str:
         new_trial(target) as trial,
         trial.start_process() as alice,
         trial.start_process() as bob,
-        running_receiver() as receiver,  # last, because it is unsafe to fork once its thread runs
+        running(Receiver()) as receiver,
     ):
         deliver = partial(_run_file, trial.database, receiver.port)
         trial.check_call(alice, ENQUEUE)
@@ -176,12 +263,60 @@ def die_after_sending(target: Target) -> str:
     return "job sent twice, applied once"
 
 
-def _run_file(database: Path, port: int, owner: str, now_ms: int, worker: ModuleType, pause: Fault) -> object:
-    """Deliver one job to the receiver. This runs in a child process."""
+def _run_file(database: Path, port: int | None, owner: str, now_ms: int, worker: ModuleType, pause: Fault) -> object:
+    """Deliver one job to the receiver, if there is one. This runs in a child process."""
 
     def send(event: dict[str, Any]) -> bool:
-        accepted = post(port, event)
+        accepted = port is None or post(port, event)
         pause("after-send")
         return accepted
 
     return worker.run_file(database, owner, lambda: now_ms, send, JITTER, LEASE_MS)
+
+
+# A client dies before its ACK
+
+
+def die_before_ack(target: Target) -> str:
+    """Kill a client between a commit and its ACK. The next must resume there, and count the resent event once."""
+    events = [b"EVENT 0 7\n", b"EVENT 1 -2\n", b"EVENT 2 5\n"]
+    with (
+        new_trial(target) as trial,
+        trial.start_process() as first,
+        trial.start_process() as second,
+        running(Publisher()) as publisher,
+    ):
+        session = partial(_run_client, trial.database, publisher.port)
+
+        trial.log("run_client receives events 0 and 1, to be killed before it sends ACK 1")
+        publisher.lines = events[:2]
+        first.begin(session)
+        for line in publisher.lines:
+            first.run_to_hook("after-commit")
+            trial.apply_to_model(Call("consume_line", line))
+        first.kill()
+        _check_session(publisher, b"RESUME -1\nACK 0\n")
+        trial.check_rows()
+
+        trial.log("run_client in another process receives events 1 and 2")
+        publisher.lines = events[1:]
+        result = second.call(session)
+        if isinstance(result, Raised):
+            raise Failure(f"run_client {result}")
+        _check_session(publisher, trial.apply_to_model(Call("receive", b"".join(publisher.lines))))
+        trial.check_rows()
+    return "event sent twice, applied once"
+
+
+def _run_client(database: Path, port: int, client: ModuleType, pause: Fault) -> object:
+    """Receive events until the publisher closes the connection. This runs in a child process."""
+    return asyncio.run(client.run_client(database, HOST, port, TIMEOUT_S, pause))
+
+
+def _check_session(publisher: Publisher, expected: object) -> None:
+    try:
+        received = publisher.sessions.get(timeout=TIMEOUT_S)
+    except queue.Empty:
+        raise Failure("run_client did not connect to the publisher") from None
+    if received != expected:
+        raise Failure(f"the publisher received {received!r}, expected {expected!r}")

@@ -1,6 +1,7 @@
 """The two programs under test: how to call them, how to read their tables, and which random calls to run."""
 
 import sqlite3
+import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import closing
@@ -27,7 +28,7 @@ class Call:
         self.operation = operation
         self.arguments = arguments
 
-    def __str__(self) -> str:
+    def __repr__(self) -> str:
         return f"{self.operation}({', '.join(map(repr, self.arguments))})"
 
 
@@ -38,22 +39,38 @@ class Target(ABC):
     file: Path
     model: ClassVar[ModuleType]
 
+    def load(self) -> ModuleType:
+        """Run the file as a new module. An ordinary import would leave a ``__pycache__`` next to it."""
+        module = ModuleType(f"{type(self).__name__.lower()}_under_test")
+        module.__file__ = str(self.file)
+        sys.modules[module.__name__] = module  # dataclasses look their module up there
+        code = compile(self.file.read_bytes(), self.file, "exec", dont_inherit=True)
+        exec(code, vars(module))  # noqa: S102 - this file is the code under test
+        return module
+
     def predict(self, state: State, call: Call) -> tuple[State, object]:
         """Return the state after the call and its result, according to the model."""
         after, result = getattr(self.model, call.operation)(state, *call.arguments)
-        return after, result
+        return after, (result._asdict() if isinstance(result, worker_model.Lease) else result)
+
+    @classmethod
+    def read_committed(cls, database: Path) -> State:
+        """Read the rows through a separate connection, which sees only what is committed."""
+        with closing(sqlite3.connect(database, timeout=0)) as con:
+            return cls.read(con)
 
     @abstractmethod
     def open(self, module: ModuleType, database: Path) -> sqlite3.Connection:
         """Open the database with the module under test."""
 
     @abstractmethod
-    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault | None) -> object:
         """Run the call on the module under test."""
 
+    @staticmethod
     @abstractmethod
-    def read(self, database: Path) -> State:
-        """Read the committed rows with plain SQL."""
+    def read(con: sqlite3.Connection) -> State:
+        """Read the rows with plain SQL."""
 
     @abstractmethod
     def random_call(self, state: State, now_ms: int, random: Random) -> Call:
@@ -73,7 +90,7 @@ class Worker(Target):
         con: sqlite3.Connection = module.open_queue(database)
         return con
 
-    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault | None) -> object:
         match call.operation, call.arguments:
             case "enqueue", (job_id, qty, *rest):
                 return module.enqueue(con, {"id": job_id, "qty": qty}, *rest)
@@ -82,10 +99,11 @@ class Worker(Target):
             case _:
                 return getattr(module, call.operation)(con, *call.arguments, fault=fault)
 
-    def read(self, database: Path) -> State:
+    @staticmethod
+    def read(con: sqlite3.Connection) -> State:
         # An implementation may leave gaps in an AUTOINCREMENT column, so renumber the rows from 1.
-        jobs = enumerate(_query(database, "SELECT * FROM jobs ORDER BY seq"), start=1)
-        audits = enumerate(_query(database, "SELECT * FROM redrives ORDER BY seq"), start=1)
+        jobs = enumerate(con.execute("SELECT * FROM jobs ORDER BY seq").fetchall(), start=1)
+        audits = enumerate(con.execute("SELECT * FROM redrives ORDER BY seq").fetchall(), start=1)
         return worker_model.State(
             jobs=tuple(worker_model.Job(seq, *row[1:]) for seq, row in jobs),
             redrives=tuple(worker_model.Audit(seq, *row[1:]) for seq, row in audits),
@@ -123,12 +141,13 @@ class Client(Target):
         con: sqlite3.Connection = module.open_store(database)
         return con
 
-    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault | None) -> object:
         return getattr(module, call.operation)(con, *call.arguments, fault=fault)
 
-    def read(self, database: Path) -> State:
-        checkpoint = _query(database, "SELECT id, last, total FROM checkpoint")
-        ledger = _query(database, "SELECT seq, delta FROM ledger ORDER BY seq")
+    @staticmethod
+    def read(con: sqlite3.Connection) -> State:
+        checkpoint = con.execute("SELECT id, last, total FROM checkpoint").fetchall()
+        ledger = con.execute("SELECT seq, delta FROM ledger ORDER BY seq").fetchall()
         return client_model.State(
             checkpoint=tuple(client_model.Checkpoint(*row) for row in checkpoint),
             ledger=tuple(client_model.Entry(*row) for row in ledger),
@@ -142,8 +161,3 @@ class Client(Target):
 
     def next_write(self, state: State) -> Call:
         return Call("apply_event", len(state.ledger), 1)
-
-
-def _query(database: Path, sql: str) -> list[Any]:
-    with closing(sqlite3.connect(database)) as con:
-        return con.execute(sql).fetchall()

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from chaos.process import Failure, Process, Raised, Result, Returned, start_process, uninterrupted
 from chaos.targets import Call, State, Target
-from model.worker import Lease
 
 
 class Trial:
@@ -44,9 +43,6 @@ class Trial:
     def check_result(self, call: Call, actual: Result) -> None:
         """Advance the model by a call that a process has run, and compare the results."""
         expected = self.apply_to_model(call)
-        if isinstance(expected, Lease):
-            expected = expected._asdict()
-
         if isinstance(expected, Enum):  # a member of the model's Error
             if not isinstance(actual, Raised) or expected.value not in actual.classes:
                 raise Failure(f"{call.operation} {actual}, expected {expected.value}")
@@ -56,7 +52,7 @@ class Trial:
     def check_rows(self) -> None:
         """Compare the committed rows with the model's."""
         try:
-            actual = self.target.read(self.database)
+            actual = self.target.read_committed(self.database)
         except (sqlite3.Error, TypeError) as error:  # TypeError: a table has the wrong number of columns
             raise Failure(f"cannot read the tables: {error}") from None
         for table in self.state._fields:

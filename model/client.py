@@ -96,6 +96,13 @@ def session(state: State, sent: bytes) -> Iterator[tuple[State, bytes]]:
         yield state, result
 
 
+def seen_at(hook: str, before: State, after: State) -> State:
+    """Return the rows that a call's own connection sees at a hook. The cursor is the last thing to advance."""
+    if hook == "after-total":
+        return State((after.checkpoint[0]._replace(last=before.checkpoint[0].last),), after.ledger)
+    return after
+
+
 # The line protocol
 
 

@@ -187,6 +187,13 @@ def retry_delay(attempt: int, base_ms: int, cap_ms: int, jitter: float) -> int:
     return math.floor(min(cap_ms, doubled) * jitter)
 
 
+def seen_at(hook: str, before: State, after: State) -> State:
+    """Return the rows that a call's own connection sees at a hook. The audit row is written before the job changes."""
+    if hook == "after-audit":
+        return State(before.jobs, after.redrives)
+    return after
+
+
 def _quarantine(state: State, now_ms: int) -> State:
     """Mark as dead every job that has no valid lease and is out of time or attempts."""
     for job in state.jobs:

@@ -1,6 +1,10 @@
-"""Hypothesis state machines that compare ``worker.py`` and ``client.py`` with their reference models in ``model``.
+"""Hypothesis tests that compare ``worker.py`` and ``client.py`` with their reference models in ``model``.
 
-Hypothesis generates sequences of calls, and shrinks one that fails. The same seed generates the same sequences::
+Start with the two state machines, ``test_worker.py`` and ``test_client.py``. Hypothesis generates sequences of calls,
+and shrinks one that fails. The same seed generates the same sequences::
 
     pytest stateful_tests --hypothesis-seed=7
+
+``test_transactions.py`` makes one call in an arbitrary state, with a fault or a rival. The other files cover what the
+models leave out: invalid arguments, callbacks, files and the network.
 """

@@ -1,10 +1,12 @@
-"""Shared by both state machines: settings, a directory for the database, and a strict comparison."""
+"""Shared by all tests here: settings, a directory for the database, and a strict comparison."""
 
 import os
 import tempfile
 from collections.abc import Callable
 from enum import Enum
+from pathlib import Path
 
+import psutil
 from hypothesis import Phase, settings
 
 SETTINGS = settings(
@@ -13,7 +15,7 @@ SETTINGS = settings(
     deadline=None,
     derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
     print_blob=True,
-    phases=set(Phase) - {Phase.explain},  # it takes longer than all other phases together
+    phases=set(settings().phases) - {Phase.explain},  # it takes longer than all other phases together
     report_multiple_bugs=False,
 )
 
@@ -31,10 +33,16 @@ def result_of(call: Callable[[], object], errors: type[Enum]) -> object:
     try:
         return call()
     except Exception as exception:
-        for error in errors:
-            if error.value == type(exception).__name__:
-                return error
+        by_name = {error.value: error for error in errors}
+        for cls in type(exception).__mro__:
+            if cls.__name__ in by_name:
+                return by_name[cls.__name__]
         raise
+
+
+def count_descriptors(path: Path) -> int:
+    """Return how often this process has the file open. Each connection to a database counts once."""
+    return len([file for file in psutil.Process().open_files() if Path(file.path) == path.resolve()])
 
 
 def assert_same(actual: object, expected: object, name: str) -> None:

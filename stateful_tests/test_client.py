@@ -1,7 +1,6 @@
 """``client.py`` returns the same results as its reference model, and leaves the same rows in its SQLite file."""
 
 import asyncio
-import sqlite3
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -9,6 +8,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 import client
+from chaos.targets import Client
 from model import client as model
 from stateful_tests.support import SETTINGS, assert_same, result_of, temporary_directory
 
@@ -44,17 +44,6 @@ MALFORMED_LINES = st.sampled_from(
     ]
 )
 LINES = st.builds(model.format_line, seqs(), DELTAS) | MALFORMED_LINES
-
-
-def read_rows(path):
-    """Read both tables through a separate connection, which sees only what is committed."""
-    with closing(sqlite3.connect(path)) as con:
-        checkpoint = con.execute("SELECT id, last, total FROM checkpoint").fetchall()
-        ledger = con.execute("SELECT seq, delta FROM ledger ORDER BY seq").fetchall()
-    return model.State(
-        checkpoint=tuple(model.Checkpoint(*row) for row in checkpoint),
-        ledger=tuple(model.Entry(*row) for row in ledger),
-    )
 
 
 async def run_session(client, path, sent):
@@ -130,7 +119,7 @@ class ReceiverMachine(RuleBasedStateMachine):
 
     @invariant()
     def rows_match_the_model(self):
-        assert_same(read_rows(self.path), self.state, "rows")
+        assert_same(Client.read_committed(self.path), self.state, "rows")
 
     @invariant()
     def no_transaction_is_left_open(self):

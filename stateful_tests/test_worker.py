@@ -1,13 +1,12 @@
 """``worker.py`` returns the same results as its reference model, and leaves the same rows in its SQLite file."""
 
-import sqlite3
-from contextlib import closing
 from pathlib import Path
 
 from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multiple, precondition, rule
 
 import worker
+from chaos.targets import Worker
 from model import worker as model
 from stateful_tests.support import SETTINGS, assert_same, result_of, temporary_directory
 
@@ -17,17 +16,6 @@ OWNERS = st.sampled_from("vw")
 TTLS = st.integers(1, 20)
 LEASES = st.integers(1, 9)
 ELAPSED = st.integers(-1, 2)  # time can go backward, because the clocks of two workers differ
-
-
-def read_rows(path):
-    """Read both tables through a separate connection, which sees only what is committed."""
-    with closing(sqlite3.connect(path)) as con:
-        jobs = con.execute("SELECT * FROM jobs ORDER BY seq").fetchall()
-        redrives = con.execute("SELECT * FROM redrives ORDER BY seq").fetchall()
-    return model.State(
-        jobs=tuple(model.Job(*row) for row in jobs),
-        redrives=tuple(model.Audit(*row) for row in redrives),
-    )
 
 
 def forge(ticket, field):
@@ -160,7 +148,7 @@ class LeaseQueueMachine(RuleBasedStateMachine):
 
     @invariant()
     def rows_match_the_model(self):
-        assert_same(read_rows(self.path), self.state, "rows")
+        assert_same(Worker.read_committed(self.path), self.state, "rows")
 
     @invariant()
     def no_transaction_is_left_open(self):

@@ -21,6 +21,8 @@ WORKER_ROWS = [
     "SIGKILL redrive at after-audit",
     "SIGKILL redrive at after-redrive",
     "SIGKILL redrive at after-commit",
+    "SIGKILL while creating the tables",
+    "SIGKILL leaves a hot journal",
     "two processes claim concurrently",
     "a worker dies after sending",
 ]
@@ -29,6 +31,9 @@ CLIENT_ROWS = [
     "SIGKILL apply_event at after-commit",
     "SIGKILL consume_line at after-total",
     "SIGKILL consume_line at after-commit",
+    "SIGKILL while creating the tables",
+    "SIGKILL leaves a hot journal",
+    "a client dies before its ACK",
 ]
 
 COMMIT_AND_CONTINUE = 'con.execute("COMMIT"); con.execute("BEGIN IMMEDIATE")'
@@ -65,7 +70,7 @@ def test_the_shipped_files_pass_every_row():
     assert (run.returncode, run.stderr) == (0, "")
     assert run.stdout.startswith("seed 7\n")
     assert rows(run.stdout, "ok") == WORKER_ROWS + CLIENT_ROWS
-    assert run.stdout.endswith("13 passed, 0 failed\n")
+    assert run.stdout.endswith("18 passed, 0 failed\n")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,88 @@
+"""The other ends of the network: an HTTP service that workers send their jobs to, and a publisher of events."""
+
+import http.client
+import json
+import queue
+import socketserver
+import threading
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from typing import Any, TypeVar
+
+HOST = "127.0.0.1"
+SESSION_TIMEOUT_S = 5.0
+SHUTDOWN_POLL_S = 0.01  # socketserver can only poll for shutdown, by default twice a second
+
+_Server = TypeVar("_Server", bound=socketserver.TCPServer)
+
+
+class Receiver(socketserver.TCPServer):
+    """An HTTP server on a free loopback port. It applies each job id once, however often that id arrives."""
+
+    def __init__(self) -> None:
+        super().__init__((HOST, 0), _JobHandler)
+        self.port: int = self.server_address[1]
+        self.requests = 0
+        self.inbox: dict[str, int] = {}
+        """The effects: the quantity that was recorded for each job id."""
+
+
+class _JobHandler(BaseHTTPRequestHandler):
+    server: Receiver  # type: ignore[mutable-override]  # only a Receiver uses this handler
+
+    def do_POST(self) -> None:
+        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.requests += 1
+        self.server.inbox.setdefault(event.get("id"), event.get("qty"))
+        self.send_response_only(HTTPStatus.NO_CONTENT)  # send_response would also log to stderr
+        self.end_headers()
+
+
+class Publisher(socketserver.TCPServer):
+    """A server on a free loopback port. It sends ``lines`` to each client, and waits for an answer to each line."""
+
+    def __init__(self) -> None:
+        super().__init__((HOST, 0), _SessionHandler)
+        self.port: int = self.server_address[1]
+        self.lines: list[bytes] = []
+        self.sessions: queue.SimpleQueue[bytes] = queue.SimpleQueue()
+        """For each session that has ended, all that the client has sent."""
+
+
+class _SessionHandler(socketserver.StreamRequestHandler):
+    server: Publisher  # type: ignore[mutable-override]  # only a Publisher uses this handler
+
+    def setup(self) -> None:
+        self.request.settimeout(SESSION_TIMEOUT_S)
+        super().setup()
+
+    def handle(self) -> None:
+        received = b""
+        with suppress(ConnectionError, TimeoutError):  # the client was killed, or it hangs
+            received += self.rfile.readline()
+            for line in self.server.lines:
+                self.wfile.write(line)
+                received += self.rfile.readline()
+        self.server.sessions.put(received)
+
+
+@contextmanager
+def running(server: _Server) -> Iterator[_Server]:
+    """Serve requests in a thread until the block ends. It is unsafe to fork meanwhile."""
+    with server:
+        thread = threading.Thread(target=server.serve_forever, args=(SHUTDOWN_POLL_S,), daemon=True)
+        thread.start()
+        try:
+            yield server
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def post(port: int, event: dict[str, Any]) -> bool:
+    """Send an event to the receiver, and return whether it was accepted."""
+    with closing(http.client.HTTPConnection(HOST, port)) as connection:
+        connection.request("POST", "/", json.dumps(event))
+        return connection.getresponse().status == HTTPStatus.NO_CONTENT

@@ -1,0 +1,193 @@
+"""Each call of both programs is one transaction: in any state, with a hook that raises, a lock, or a rival."""
+
+import sqlite3
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from stateful_tests.scenarios import Program, queue_scenarios, store_scenarios, write_rows
+from stateful_tests.support import SETTINGS, assert_same
+
+LOCKED = "database is locked"
+FEWER = settings(SETTINGS, max_examples=60)
+
+
+@dataclass(frozen=True)
+class Operation:
+    """An operation of a program, and the scenarios for it."""
+
+    program: Program
+    scenarios: st.SearchStrategy
+
+    def predict(self, state, call):
+        return self.program.target.predict(state, call)
+
+    def hooks(self, scenario):
+        """Return the hooks that the call must reach, and for each whether the change is committed by then."""
+        after, result = self.predict(scenario.state, scenario.call)
+        if after == scenario.state or result is None:  # a claim that only quarantines jobs reaches none
+            return {}
+        return self.program.target.model.HOOKS.get(scenario.call.operation, {})
+
+
+@pytest.fixture(
+    scope="session",
+    params=[
+        "worker.enqueue",
+        "worker.claim",
+        "worker.finish",
+        "worker.redrive",
+        "client.apply_event",
+        "client.consume_line",
+    ],
+)
+def operation(request, programs):
+    program, name = request.param.split(".")
+    return Operation(programs[program], queue_scenarios(name) if program == "worker" else store_scenarios(name))
+
+
+@settings(SETTINGS, max_examples=400)
+@given(data=st.data())
+def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data):
+    scenario = data.draw(operation.scenarios)
+    target = operation.program.target
+    after, expected = operation.predict(scenario.state, scenario.call)
+    hooks = operation.hooks(scenario)
+    seen = []
+
+    with operation.program.database(scenario.state) as database:
+
+        def fault(hook):
+            seen.append((hook, target.read(database.con), database.committed()))
+            return False  # which means nothing
+
+        assert_same(database.call(scenario.call, fault), expected, f"{scenario.call.operation}()")
+        database.check_rows(after)
+
+    assert [hook for hook, _, _ in seen] == list(hooks)
+    for hook, own_rows, committed_rows in seen:
+        assert_same(own_rows, target.model.seen_at(hook, scenario.state, after), f"rows at {hook}")
+        assert_same(committed_rows, after if hooks[hook] else scenario.state, f"committed rows at {hook}")
+
+
+@FEWER
+@given(data=st.data(), error_type=st.sampled_from([OSError, sqlite3.OperationalError]))
+def test_the_error_of_a_hook_propagates_and_undoes_what_is_not_committed(operation, data, error_type):
+    scenario = data.draw(operation.scenarios)
+    after, _ = operation.predict(scenario.state, scenario.call)
+
+    for failing_hook, is_committed in operation.hooks(scenario).items():
+        error = error_type(LOCKED)
+        with operation.program.database(scenario.state) as database:
+            with pytest.raises(error_type) as raised:
+                database.call(scenario.call, raise_once(error, at=failing_hook))
+            assert raised.value is error
+            database.check_rows(after if is_committed else scenario.state)
+            database.check_call(scenario.call)
+
+
+def raise_once(error, at):
+    """Return a ``fault`` that raises at this hook. A call that wrongly tries again would then succeed."""
+    errors = [error]
+
+    def fault(hook):
+        if hook == at and errors:
+            raise errors.pop()
+
+    return fault
+
+
+@FEWER
+@given(data=st.data(), begin=st.sampled_from(["BEGIN", "BEGIN IMMEDIATE"]))
+def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, begin):
+    """A reader makes the COMMIT fail, and a writer the BEGIN. A call that has nothing to write may succeed."""
+    scenario = data.draw(operation.scenarios)
+    after, expected = operation.predict(scenario.state, scenario.call)
+    hooks = []
+
+    with operation.program.database(scenario.state) as database:
+        with closing(sqlite3.connect(database.path, isolation_level=None)) as other:
+            other.execute(begin)
+            other.execute("SELECT * FROM sqlite_master").fetchall()
+            try:
+                result = database.call(scenario.call, hooks.append)
+            except sqlite3.OperationalError as error:
+                result = str(error)
+
+        if after != scenario.state or result != LOCKED:
+            assert_same(result, expected if after == scenario.state else LOCKED, f"{scenario.call.operation}()")
+        assert "after-commit" not in hooks
+        database.check_rows(scenario.state)
+        database.check_call(scenario.call)
+
+
+@FEWER
+@given(data=st.data())
+def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation, data):
+    scenario = data.draw(operation.scenarios)
+    after, _ = operation.predict(scenario.state, scenario.call)
+    statements = []
+    committed = set()
+
+    with operation.program.database(scenario.state) as database:
+
+        def before_statement(sql):
+            statements.append(" ".join(sql.upper().split()))
+            committed.add(database.committed())
+
+        database.con.set_trace_callback(before_statement)
+        database.call(scenario.call)
+
+    assert committed <= {scenario.state, after}
+    if after != scenario.state:
+        assert any(statement.startswith("BEGIN IMMEDIATE") for statement in statements)
+
+
+@settings(SETTINGS, max_examples=100)
+@given(data=st.data())
+def test_a_call_and_its_rival_behave_as_if_one_came_first(operation, data):
+    """The rival is the model itself. It makes its call just before one of the statements, unless the file is locked."""
+    scenario = data.draw(operation.scenarios)
+    between, result = operation.predict(scenario.state, scenario.call)
+    end, rival_result = operation.predict(between, scenario.rival)
+    call_first = (result, rival_result, end)
+    between, rival_result = operation.predict(scenario.state, scenario.rival)
+    end, result = operation.predict(between, scenario.call)
+    rival_first = (result, rival_result, end)
+
+    for outcome in races(operation, scenario):
+        assert outcome in (call_first, rival_first)
+
+
+def races(operation, scenario):
+    """Yield both results and the final rows, once for each statement before which the rival can make its call."""
+    position = 0
+    while True:
+        statements, outcome = race(operation, scenario, position)
+        if outcome is not None:
+            yield outcome
+        position += 1
+        if position >= statements:
+            return
+
+
+def race(operation, scenario, position):
+    """Return the number of statements of the call, and the outcome unless the rival was locked out."""
+    statements = []
+    rival_results = []
+    with operation.program.database(scenario.state) as database:
+
+        def before_statement(sql):
+            if len(statements) == position:
+                with suppress(sqlite3.OperationalError):
+                    after, result = operation.predict(database.committed(), scenario.rival)
+                    write_rows(database.path, after)
+                    rival_results.append(result)
+            statements.append(sql)
+
+        database.con.set_trace_callback(before_statement)
+        result = database.call(scenario.call)
+        return len(statements), ((result, rival_results[0], database.committed()) if rival_results else None)

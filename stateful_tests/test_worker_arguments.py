@@ -1,0 +1,205 @@
+"""``worker.py`` accepts the bounds of every argument, and rejects anything else before it changes a row."""
+
+import copy
+import math
+from collections import OrderedDict
+from dataclasses import dataclass
+
+import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from model import worker as model
+from stateful_tests.scenarios import LAST_TIME_MS
+from stateful_tests.support import SETTINGS, assert_same
+
+
+class Int(int):
+    pass
+
+
+class Float(float):
+    pass
+
+
+class Str(str):
+    __slots__ = ()
+
+
+@dataclass(frozen=True)
+class Values:
+    """The values at the bounds of a parameter, and those just outside."""
+
+    valid: list
+    invalid: list
+
+
+def integers(low, high):
+    return Values([low, high], [low - 1, high + 1, 10**30, True, float(high), Int(high), str(high), None])
+
+
+TIMES = integers(0, LAST_TIME_MS)
+DURATIONS = integers(1, 60_000)
+QUANTITIES = integers(1, 1000)
+ATTEMPTS = integers(1, 16)
+RATIOS = Values([0, 1, 0.0, 1.0], [-0.01, math.nextafter(1, 2), 10**400, math.nan, math.inf, True, Float(1), "1", None])
+NOT_ASCII = ["\N{GREEK SMALL LETTER PI}", "\N{ARABIC-INDIC DIGIT ONE}", "\N{KELVIN SIGN}"]
+IDENTIFIERS = Values(
+    ["x", "azAZ09_-", "x" * 64],
+    ["", "x" * 65, "x\n", " x", "x y", "x^", "x.", *NOT_ASCII, Str("x"), b"x", 7, None],
+)
+
+EVENT = {"id": "new", "qty": 5}
+TICKET = {"id": "leased", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 100}
+
+
+def dicts(valid):
+    fewer_keys = [{key: valid[key] for key in valid if key != missing} for missing in valid]
+    return Values([dict(reversed(valid.items()))], [*fewer_keys, valid | {"more": 1}, list(valid.items()), None])
+
+
+VALID_ARGUMENTS = {
+    "retry_delay": {"attempt": 2, "base_ms": 1, "cap_ms": 60_000, "jitter": 0.5},
+    "enqueue": {"event": EVENT, "now_ms": 10, "ttl_ms": 100, "max_attempts": 3},
+    "claim": {"owner": "w", "now_ms": 10, "lease_ms": 100},
+    "finish": {"ticket": TICKET, "outcome": "ok", "now_ms": 10, "delay_ms": 0},
+    "redrive": {"job_id": "dead", "now_ms": 10, "ttl_ms": 100, "note": "why"},
+    "run_once": {"owner": "w", "clock": lambda: 10, "send": lambda _event: True, "jitter": 0.5, "lease_ms": 100},
+}
+PARAMETERS = {
+    "retry_delay.attempt": ATTEMPTS,
+    "retry_delay.base_ms": DURATIONS,
+    "retry_delay.cap_ms": DURATIONS,
+    "retry_delay.jitter": RATIOS,
+    "enqueue.event": Values(dicts(EVENT).valid, [*dicts(EVENT).invalid, OrderedDict(EVENT)]),
+    "enqueue.event.id": IDENTIFIERS,
+    "enqueue.event.qty": QUANTITIES,
+    "enqueue.now_ms": TIMES,
+    "enqueue.ttl_ms": DURATIONS,
+    "enqueue.max_attempts": ATTEMPTS,
+    "claim.owner": IDENTIFIERS,
+    "claim.now_ms": TIMES,
+    "claim.lease_ms": DURATIONS,
+    "finish.ticket": dicts(TICKET),
+    "finish.ticket.id": IDENTIFIERS,
+    "finish.ticket.qty": QUANTITIES,
+    "finish.ticket.owner": IDENTIFIERS,
+    "finish.ticket.token": integers(1, 10**15),
+    "finish.ticket.attempt": ATTEMPTS,
+    "finish.ticket.lease_until": integers(1, 10**15),
+    "finish.outcome": Values(["ok", "retry", "permanent"], ["OK", "done", "", b"ok", True, None]),
+    "finish.now_ms": TIMES,
+    "finish.delay_ms": integers(0, 60_000),
+    "redrive.job_id": IDENTIFIERS,
+    "redrive.now_ms": TIMES,
+    "redrive.ttl_ms": DURATIONS,
+    "redrive.note": IDENTIFIERS,
+    "run_once.owner": IDENTIFIERS,
+    "run_once.jitter": RATIOS,
+    "run_once.lease_ms": DURATIONS,
+}
+
+
+def queue_of(*jobs):
+    """Return a state with a job for each pair of an id and a status."""
+    rows = []
+    for seq, (job_id, status) in enumerate(jobs, start=1):
+        job = model.Job(seq, job_id, 5, status, attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
+        rows.append(job._replace(owner="v", lease_until=100) if status == "leased" else job)
+    return model.State(tuple(rows))
+
+
+READY = queue_of(("leased", "leased"), ("pending", "pending"), ("dead", "dead"))
+"""Every call with valid arguments changes this state."""
+IDLE = queue_of(("new", "done"))
+"""No call changes this state, so an argument that is checked only where it is used goes unnoticed."""
+
+
+def check_arguments_are_kept(worker, con, function, arguments):
+    """Call a function by keyword, and assert that it does not modify its arguments."""
+    original = copy.deepcopy({name: value for name, value in arguments.items() if isinstance(value, dict)})
+    try:
+        if function == "retry_delay":
+            return worker.retry_delay(**arguments)
+        return getattr(worker, function)(con=con, **arguments)
+    finally:
+        assert {name: arguments[name] for name in original} == original
+
+
+def call_with(worker, con, parameter, value):
+    """Call a function with this value for one parameter, or for one key of it, and valid values for the others."""
+    function, name, *keys = parameter.split(".")
+    arguments = copy.deepcopy(VALID_ARGUMENTS[function])
+    if keys:
+        arguments[name][keys[0]] = value
+    else:
+        arguments[name] = copy.copy(value)
+    return check_arguments_are_kept(worker, con, function, arguments)
+
+
+@pytest.mark.parametrize("parameter", PARAMETERS)
+def test_the_bounds_are_accepted(programs, worker, parameter):
+    for value in PARAMETERS[parameter].valid:
+        state = queue_of((value, "dead")) if parameter == "redrive.job_id" else READY
+        with programs["worker"].database(state) as database:
+            call_with(worker, database.con, parameter, value)
+            assert not database.con.in_transaction
+
+
+@pytest.mark.parametrize("parameter", PARAMETERS)
+def test_an_invalid_argument_raises_value_error_and_changes_nothing(programs, worker, parameter):
+    for value in PARAMETERS[parameter].invalid:
+        states = [READY, IDLE]
+        if parameter == "redrive.job_id" and isinstance(value, str):
+            states.append(queue_of((str(value), "dead")))  # without such a job, the error is a ValueError anyway
+        for state in states:
+            with programs["worker"].database(state) as database:
+                assert is_rejected(worker, database.con, parameter, value), f"{parameter} = {value!r} is accepted"
+                database.check_rows(state)
+
+
+def is_rejected(worker, con, parameter, value):
+    try:
+        call_with(worker, con, parameter, value)
+    except ValueError:
+        return True
+    return False
+
+
+def test_the_defaults_are_three_attempts_a_lease_of_one_second_and_no_delay(programs, worker):
+    with programs["worker"].database(model.State()) as database:
+        worker.enqueue(database.con, EVENT, 10, 60_000)
+        worker.finish(database.con, worker.claim(database.con, "w", 10), "retry", 1009)
+        (job,) = database.committed().jobs
+        assert (job.max_attempts, job.status, job.available_at) == (3, "pending", 1009)
+        assert worker.claim(database.con, "w", 2000)["lease_until"] == 3000
+
+
+def test_the_errors_are_exceptions(worker):
+    for error in (worker.Conflict, worker.Retryable, worker.Permanent, worker.BadAck):
+        assert issubclass(error, Exception)
+
+
+@SETTINGS
+@given(
+    attempt=st.integers(1, 16),
+    bounds=st.lists(st.integers(1, 60_000), min_size=2, max_size=2).map(sorted),
+    jitter=st.sampled_from([0, 1]) | st.floats(0, 1),
+)
+@example(attempt=16, bounds=[1, 60_000], jitter=1)
+@example(attempt=16, bounds=[60_000, 60_000], jitter=1)
+def test_retry_delay_matches_the_model(worker, attempt, bounds, jitter):
+    base_ms, cap_ms = bounds
+    expected = model.retry_delay(attempt, base_ms, cap_ms, jitter)
+    assert_same(worker.retry_delay(attempt, base_ms, cap_ms, jitter), expected, "retry_delay()")
+
+
+def test_the_cap_of_a_delay_is_at_least_its_base(worker):
+    with pytest.raises(ValueError):  # noqa: PT011 - the exercise specifies no message
+        worker.retry_delay(1, 100, 99, 1)
+
+
+def test_retry_delay_does_not_sleep(worker, monkeypatch):
+    sleeps = []
+    monkeypatch.setattr("time.sleep", sleeps.append)
+    assert (worker.retry_delay(3, 100, 1000, 0.5), sleeps) == (200, [])

@@ -1,0 +1,192 @@
+"""``open_queue`` creates the schema and the settings of the exercise, and ``run_file`` owns its connection."""
+
+import gc
+import sqlite3
+from contextlib import closing, suppress
+
+import pytest
+
+from chaos.targets import Call, Worker
+from model import worker as model
+from stateful_tests.scenarios import Database, write_rows
+from stateful_tests.support import count_descriptors
+
+SCHEMA = """
+CREATE TABLE jobs (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, qty INTEGER NOT NULL,
+  status TEXT NOT NULL CHECK(status IN ('pending','leased','done','dead')),
+  attempts INTEGER NOT NULL, max_attempts INTEGER NOT NULL, token INTEGER NOT NULL,
+  available_at INTEGER NOT NULL, deadline INTEGER NOT NULL, owner TEXT, lease_until INTEGER, reason TEXT);
+CREATE TABLE redrives (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, token INTEGER NOT NULL,
+  at_ms INTEGER NOT NULL, note TEXT NOT NULL);
+"""
+SETTINGS = {"isolation_level": None, "busy_timeout": 1000, "journal_mode": "delete", "synchronous": 2}  # 2 is FULL
+JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=3, token=0, available_at=0, deadline=60_000)
+
+
+def settings_of(con):
+    pragmas = {name: con.execute(f"PRAGMA {name}").fetchall()[0][0] for name in SETTINGS if name != "isolation_level"}
+    return {"isolation_level": con.isolation_level, **pragmas}
+
+
+def create_as_another_program(path, journal_mode="DELETE"):
+    with closing(sqlite3.connect(path)) as con:
+        con.executescript(f"PRAGMA journal_mode = {journal_mode}; {SCHEMA}")
+
+
+# open_queue
+
+
+def test_a_new_queue_has_the_columns_of_the_exercise(worker, path):
+    with closing(worker.open_queue(path)) as con, closing(sqlite3.connect(":memory:")) as expected:
+        expected.executescript(SCHEMA)
+        for query in ("PRAGMA table_info(jobs)", "PRAGMA table_info(redrives)"):
+            assert con.execute(query).fetchall() == expected.execute(query).fetchall()
+
+
+@pytest.mark.parametrize("second_job", [JOB._replace(seq=2), JOB._replace(seq=2, id="b", status="lost")])
+def test_a_new_queue_has_the_constraints_of_the_exercise(worker, path, second_job):
+    worker.open_queue(path).close()
+    with pytest.raises(sqlite3.IntegrityError):
+        write_rows(path, model.State((JOB, second_job)))
+
+
+def test_a_row_number_is_never_used_again(worker, path):
+    with closing(worker.open_queue(path)) as con:
+        write_rows(path, model.State((JOB,), (model.Audit(1, "a", 1, 0, "why"),)))
+        assert sorted(con.execute("SELECT name, seq FROM sqlite_sequence")) == [("jobs", 1), ("redrives", 1)]
+
+
+def test_the_connection_has_the_settings_of_the_exercise_also_while_it_writes(worker, path):
+    with closing(worker.open_queue(path)) as con:
+        seen = [settings_of(con)]
+
+        def fault(_hook):
+            seen.append(settings_of(con))
+
+        write_rows(path, model.State((JOB,)))
+        worker.finish(con, worker.claim(con, "w", 0, 100, fault), "permanent", 0, 0, fault)
+        worker.redrive(con, "a", 0, 100, "why", fault)
+    assert seen == [SETTINGS] * len(seen)
+
+
+def test_a_file_in_wal_mode_is_switched(worker, path):
+    create_as_another_program(path, "WAL")
+    with closing(worker.open_queue(path)) as con:
+        assert settings_of(con) == SETTINGS
+
+
+def test_a_file_that_cannot_leave_wal_mode_is_refused(worker, path):
+    create_as_another_program(path, "WAL")
+    with closing(sqlite3.connect(path)) as other:
+        other.execute("SELECT * FROM jobs").fetchall()
+        with pytest.raises(Exception):  # noqa: B017, PT011 - the exercise specifies no error
+            worker.open_queue(path).close()
+
+
+def test_another_process_may_create_the_tables_just_before_the_write_lock_is_taken(programs, path, monkeypatch):
+    connect = sqlite3.connect
+
+    def create_tables_first(sql):
+        if sql.strip().upper().startswith("BEGIN"):
+            with closing(connect(path, timeout=0)) as other:
+                other.executescript(SCHEMA)
+
+    def connect_and_trace(*arguments, **keywords):
+        con = connect(*arguments, **keywords)
+        con.set_trace_callback(create_tables_first)
+        return con
+
+    monkeypatch.setattr(sqlite3, "connect", connect_and_trace)
+    programs["worker"].target.load().open_queue(path).close()
+    monkeypatch.undo()
+    assert Worker.read_committed(path) == model.State()
+
+
+def test_a_failure_to_initialize_closes_the_connection(worker, path):
+    path.write_text("This is no database. " * 1000)
+    with pytest.raises(sqlite3.DatabaseError) as raised:  # its traceback keeps a leaked connection alive
+        worker.open_queue(path)
+    assert count_descriptors(path) == 0, raised
+
+
+@pytest.mark.parametrize("created_by_another_program", [False, True])
+def test_a_large_queue_matches_the_model(programs, worker, path, created_by_another_program):
+    """Most of the jobs are done, out of time or not due. An index or a LIMIT must not change any result."""
+    if created_by_another_program:
+        create_as_another_program(path)
+    now_ms = 10**12
+    due = JOB._replace(deadline=now_ms + 100)
+    expired = due._replace(status="leased", attempts=1, token=1, owner="v", lease_until=now_ms)
+    kinds = [
+        *[JOB._replace(status="done")] * 600,
+        *[due._replace(available_at=now_ms + 1)] * 600,
+        expired,
+        *[JOB, expired._replace(attempts=3)] * 600,
+        due,
+    ]
+    jobs = tuple(job._replace(seq=seq, id=f"job{seq}") for seq, job in enumerate(kinds, start=1))
+    audits = tuple(model.Audit(seq, "job1202", 0, 0, "why") for seq in range(1, 2000))
+
+    with closing(worker.open_queue(path)) as con:
+        write_rows(path, model.State(jobs, audits))
+        database = Database(programs["worker"], path, con)
+        for _ in range(3):
+            database.check_call(Call("claim", "w", now_ms, 50))
+        database.check_call(Call("claim", "w", now_ms + 1, 50))
+        database.check_call(Call("redrive", "job1202", now_ms, 50, "why"))
+        database.check_call(Call("enqueue", "new", 5, now_ms, 50, 3))
+
+
+# run_file
+
+
+def run_file(worker, path, send=lambda _event: True):
+    return worker.run_file(path, "w", lambda: 0, send, 1)
+
+
+@pytest.mark.parametrize(
+    "prepare",
+    [lambda _path: None, lambda path: path.mkdir(), lambda path: path.symlink_to("missing.db")],
+    ids=["nothing", "a directory", "a dangling link"],
+)
+def test_run_file_needs_a_regular_file_and_creates_none(worker, path, prepare):
+    prepare(path)
+    before = list(path.parent.iterdir())
+    with pytest.raises(FileNotFoundError):
+        run_file(worker, path)
+    assert list(path.parent.iterdir()) == before
+
+
+def test_run_file_opens_its_connection_as_open_queue_does_and_closes_it(worker, path):
+    create_as_another_program(path)
+    write_rows(path, model.State((JOB,)))
+    connections = []
+    seen = []
+
+    def send(_event):
+        connections.extend(connections_to(path))  # which keeps the garbage collector from closing them
+        seen.extend(map(settings_of, connections))
+        return True
+
+    run_file(worker, path, send)
+    assert seen == [SETTINGS]
+    assert count_descriptors(path) == 0
+
+
+def connections_to(path):
+    connections = []
+    for con in gc.get_objects():
+        if issubclass(type(con), sqlite3.Connection):  # isinstance would make lazy proxies load their objects
+            with suppress(sqlite3.ProgrammingError):  # it is closed, or belongs to another thread
+                if con.execute("PRAGMA database_list").fetchall()[0][2] == str(path.resolve()):
+                    connections.append(con)
+    return connections
+
+
+def test_run_file_closes_its_connection_after_an_error(worker, path):
+    create_as_another_program(path)
+    write_rows(path, model.State((JOB,)))
+    with pytest.raises(worker.BadAck) as raised:  # its traceback keeps a leaked connection alive
+        run_file(worker, path, lambda _event: None)
+    assert count_descriptors(path) == 0, raised
+    assert Worker.read_committed(path).jobs[0].status == "leased"

@@ -1,0 +1,177 @@
+"""``run_once`` and ``run_file`` claim, send and finish one job, whatever their two callbacks do."""
+
+import sqlite3
+from contextlib import closing
+from functools import partial
+from unittest.mock import Mock
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from model import worker as model
+from stateful_tests.scenarios import LAST_TIME_MS
+from stateful_tests.support import SETTINGS, assert_same
+
+JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
+TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))
+CLAIMED, _ = model.claim(TWO_JOBS, "w", 7, 1000)
+
+
+@pytest.fixture(scope="session", params=["run_once", "run_file"])
+def run(request, worker):
+    """One of the two functions. It takes a ``Database`` instead of a connection or a path."""
+
+    def run(database, clock, send, jitter=1, **lease):
+        where = database.con if request.param == "run_once" else database.path
+        return getattr(worker, request.param)(where, owner="w", clock=clock, send=send, jitter=jitter, **lease)
+
+    return run
+
+
+@pytest.fixture
+def database(programs):
+    with programs["worker"].database(TWO_JOBS) as database:
+        yield database
+
+
+def returning(*results):
+    """Return a callback that returns or raises each of these in turn."""
+    return Mock(side_effect=results)
+
+
+def responding(worker, response):
+    """Return a ``send`` for a response of the model. Subclasses of the two errors count as those errors."""
+    if response is True:
+        return Mock(return_value=True)
+    subclass = type("Special", (getattr(worker, response),), {})
+    return returning(subclass("the message"))
+
+
+@settings(SETTINGS, max_examples=100)
+@given(
+    attempts=st.integers(0, 15),
+    response=st.sampled_from([True, "Retryable", "Permanent"]),
+    send_ms=st.sampled_from([0, 1, 999, 1000]),
+    jitter=st.just(1) | st.floats(0, 1),
+    lease=st.sampled_from([{}, {"lease_ms": 1}, {"lease_ms": 2000}]),
+)
+def test_a_run_matches_the_model(programs, worker, run, attempts, response, send_ms, jitter, lease):
+    state = model.State((JOB._replace(attempts=attempts), TWO_JOBS.jobs[1]))
+    after, expected = model.run_once(state, "w", 7, response, 7 + send_ms, jitter, lease.get("lease_ms", 1000))
+    clock = returning(7, 7 + send_ms)
+    send = responding(worker, response)
+    with programs["worker"].database(state) as database:
+        assert_same(run(database, clock, send, jitter, **lease), expected, "the result")
+        database.check_rows(after)
+    send.assert_called_once_with({"id": "a", "qty": 5})
+
+
+def test_without_a_job_nothing_is_sent(programs, run):
+    send = Mock()
+    with programs["worker"].database(model.State()) as database:
+        assert run(database, lambda: 7, send) is None
+    send.assert_not_called()
+
+
+def test_the_job_is_sent_between_the_two_readings_of_the_clock_and_outside_any_transaction(run, database):
+    calls = []
+
+    def clock():
+        calls.append("clock")
+        return 7
+
+    def send(_event):
+        calls.append("send")
+        database.check_rows(CLAIMED)
+        with closing(sqlite3.connect(database.path, timeout=0)) as other:
+            other.execute("BEGIN EXCLUSIVE")  # it fails if any lock is held
+        return True
+
+    run(database, clock, send)
+    assert calls == ["clock", "send", "clock"]
+
+
+def test_jitter_is_validated_before_the_clock_is_read(run, database):
+    clock = Mock(return_value=7)
+    with pytest.raises(ValueError):  # noqa: PT011 - the exercise specifies no message
+        run(database, clock, Mock(return_value=True), jitter=2)
+    clock.assert_not_called()
+
+
+def test_send_may_change_its_argument_and_the_queue(worker, run, database):
+    events = []
+
+    def send(event):
+        events.append(event)
+        event.clear()
+        with closing(worker.open_queue(database.path)) as other:
+            worker.enqueue(other, {"id": f"new{len(events)}", "qty": 5}, 7, 100)
+            if len(events) == 1:
+                assert worker.run_once(other, "v", lambda: 7, send, 1) == {"id": "b", "token": 21, "status": "done"}
+        return True
+
+    assert run(database, lambda: 7, send) == {"id": "a", "token": 21, "status": "done"}
+    assert events[0] is not events[1]
+
+
+def test_a_run_does_not_finish_the_lease_of_its_successor(worker, run, database):
+    def send(_event):
+        with closing(worker.open_queue(database.path)) as other:
+            worker.claim(other, "w", 1007, 1000)
+        return True
+
+    assert run(database, returning(7, 1008), send) == {"id": "a", "token": 21, "status": "stale"}
+    database.check_rows(model.claim(CLAIMED, "w", 1007, 1000)[0])
+
+
+@pytest.mark.parametrize("response", [1, "ok", None, False])
+def test_any_response_but_true_is_a_bad_ack_and_keeps_the_lease(worker, run, database, response):
+    with pytest.raises(worker.BadAck):
+        run(database, lambda: 7, Mock(return_value=response))
+    database.check_rows(CLAIMED)
+
+
+def other_errors(worker):
+    """Return errors that are not retryable, although some look as if they were."""
+    caused_by_one = OSError()
+    caused_by_one.__cause__ = worker.Retryable()
+    named_like_one = type("Retryable", (Exception,), {})()
+    group = ExceptionGroup("several", [worker.Retryable()])
+    return [TimeoutError(), ValueError(), KeyboardInterrupt(), worker.BadAck(), caused_by_one, named_like_one, group]
+
+
+def test_any_other_error_of_send_propagates_and_keeps_the_lease(programs, worker, run):
+    for error in other_errors(worker):
+        with programs["worker"].database(TWO_JOBS) as database:
+            assert error_of(partial(run, database, lambda: 7, returning(error))) is error
+            database.check_rows(CLAIMED)
+
+
+def error_of(call):
+    try:
+        call()
+    except BaseException as error:  # noqa: BLE001 - the caller compares it
+        return error
+    return None
+
+
+@pytest.mark.parametrize("reading", [-1, LAST_TIME_MS + 1, 7.0, True])
+def test_an_invalid_first_reading_of_the_clock_claims_nothing(run, database, reading):
+    assert isinstance(error_of(lambda: run(database, lambda: reading, Mock(return_value=True))), ValueError)
+    database.check_rows(TWO_JOBS)
+
+
+@pytest.mark.parametrize("response", [True, "Retryable", "Permanent"])
+def test_an_invalid_or_earlier_second_reading_keeps_the_lease(programs, worker, run, response):
+    for reading in (6, LAST_TIME_MS + 1, 8.0):
+        with programs["worker"].database(TWO_JOBS) as database:
+            error = error_of(partial(run, database, returning(7, reading, 9), responding(worker, response)))
+            assert isinstance(error, ValueError)
+            database.check_rows(CLAIMED)
+
+
+def test_an_error_of_the_clock_propagates_and_keeps_the_lease(worker, run, database):
+    error = worker.Retryable()
+    assert error_of(lambda: run(database, returning(7, error, 9), Mock(return_value=True))) is error
+    database.check_rows(CLAIMED)
