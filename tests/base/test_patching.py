@@ -46,10 +46,10 @@ def test_a_misspelled_attribute_is_an_error():
         pass
 
 
-def test_an_audit_hook_is_inert_after_its_context():
+def test_an_audit_hook_gets_only_its_events_and_only_within_its_context():
     events = []
-    with audit_hook(lambda event, _arguments: events.append(event)):
+    with audit_hook(lambda event, _arguments: events.append(event), ["test.inside", "test.outside"]):
         sys.audit("test.inside")
+        sys.audit("test.other")
     sys.audit("test.outside")
-    assert "test.inside" in events
-    assert "test.outside" not in events
+    assert events == ["test.inside"]

@@ -1,7 +1,8 @@
 """Reversible monkeypatches: every patch is installed by a context manager and undone at its end."""
 
+import functools
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar, cast
 
@@ -49,19 +50,28 @@ def like_builtin(replacement: FunctionT) -> FunctionT:
 
 
 @contextmanager
-def audit_hook(hook: AuditHook) -> Iterator[None]:
-    """Call ``hook(event, arguments)`` for each audit event within the context.
-
-    Python cannot remove an audit hook, so an inert one stays behind. Do not enter this context in a loop.
-    """
-    is_active = True
-
-    def forward(event: str, arguments: tuple[Any, ...]) -> None:
-        if is_active:
-            hook(event, arguments)
-
-    sys.addaudithook(forward)
+def audit_hook(hook: AuditHook, events: Collection[str]) -> Iterator[None]:
+    """Call ``hook(event, arguments)`` for these audit events within the context."""
+    hooks = _hooks_by_event()
+    for event in events:
+        hooks[event] = [*hooks.get(event, []), hook]  # a new list, since another thread may be iterating
     try:
         yield
     finally:
-        is_active = False
+        for event in events:
+            remaining = list(hooks[event])
+            remaining.remove(hook)
+            hooks[event] = remaining
+
+
+@functools.cache
+def _hooks_by_event() -> dict[str, list[AuditHook]]:
+    """Install one hook for all. Python cannot remove it, and calls it for events as frequent as reading ``f_code``."""
+    hooks: dict[str, list[AuditHook]] = {}
+
+    def forward(event: str, arguments: tuple[Any, ...]) -> None:
+        for hook in hooks.get(event, ()):
+            hook(event, arguments)
+
+    sys.addaudithook(forward)
+    return hooks

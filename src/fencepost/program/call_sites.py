@@ -9,7 +9,7 @@ import operator
 import os
 import sys
 from collections.abc import Iterable, Iterator
-from types import FrameType, TracebackType
+from types import FrameType, ModuleType, TracebackType
 from typing import Any, NamedTuple
 
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
@@ -50,9 +50,12 @@ def call_stack(frame: FrameType | None = None) -> CallStack:
     sites = []
     frame = frame or sys._getframe(1)  # noqa: SLF001 - documented
     while frame is not None:
-        if is_under_test(frame):
-            sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
-        elif sites and frame.f_globals.get("__package__") == "fencepost.gate.engine":
+        # Reading ``f_code`` calls every audit hook, so first rule out the modules that are known not to matter.
+        namespace = frame.f_globals
+        if _is_under_test_by_path.get(namespace.get("__file__", ""), True) and is_under_test(frame):
+            code = frame.f_code
+            sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
+        elif sites and namespace.get("__package__") == "fencepost.gate.engine":
             break  # the engine made this call, and any code under test further out belongs to another one
         frame = frame.f_back
     return tuple(sites)
@@ -82,6 +85,12 @@ def is_under_test(frame: FrameType) -> bool:
         result = _is_under_test(path, spec.name if spec else str(frame.f_globals.get("__name__")))
         _is_under_test_by_path[path] = result
     return result
+
+
+def is_module_under_test(module: ModuleType) -> bool:
+    """Like ``is_under_test``, for the frames of this module."""
+    path = vars(module).get("__file__")
+    return isinstance(path, str) and _is_under_test(path, module.__name__)
 
 
 def _is_under_test(path: str, module: str) -> bool:

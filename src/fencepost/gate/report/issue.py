@@ -14,8 +14,6 @@ from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.presentation import reproduction_caveat
 from fencepost.gate.report.run import Run
 from fencepost.gate.results import Finding, Status
-from fencepost.gate.target.source import Source
-from fencepost.storage.registry import FILES
 
 
 def issue_lines(run: Run) -> list[str]:
@@ -70,4 +68,8 @@ def _imported_modules(path: Path) -> Iterator[str]:
 
 
 def _uses_server(check_file: Path) -> bool:
+    # These are slow to import, and only --issue needs them.
+    from fencepost.gate.target.source import Source  # noqa: PLC0415
+    from fencepost.storage.registry import FILES  # noqa: PLC0415
+
     return Source(check_file).storage is not FILES

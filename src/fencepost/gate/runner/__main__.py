@@ -3,8 +3,10 @@
 import gc
 import sys
 
-from fencepost.gate.runner.server import serve
+from fencepost.base.imports import import_without_collections
 
 if __name__ == "__main__":
-    serve(sys.argv[1])
+    server = import_without_collections("fencepost.gate.runner.server")
+    gc.freeze()
+    server.serve(sys.argv[1])
     gc.freeze()  # otherwise Python searches all explored states for garbage as it exits

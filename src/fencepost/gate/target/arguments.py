@@ -190,12 +190,12 @@ def examples_of(annotation: typing.Any) -> list[object]:
 
 
 def _generate_examples(annotation: typing.Any) -> list[object]:
-    from hypothesis import errors, find, settings, strategies  # noqa: PLC0415 - slow to import, and rarely needed
+    from hypothesis import Phase, errors, find, settings, strategies  # noqa: PLC0415 - slow, and rarely needed
 
     for simple_type, examples in EXAMPLES_BY_TYPE.items():
         if simple_type not in (dict, list):  # build containers from the types of their items instead
             strategies.register_type_strategy(simple_type, strategies.sampled_from(examples))
-    search = settings(database=None, derandomize=True, max_examples=MAX_ATTEMPTS)
+    search = settings(database=None, derandomize=True, max_examples=MAX_ATTEMPTS, phases=[Phase.generate, Phase.shrink])
     found: list[object] = []
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
         while len(found) < GENERATED_EXAMPLES:

@@ -19,11 +19,11 @@ class FileOpenInterceptor(Interceptor):
 
     def installed(self) -> AbstractContextManager[None]:
         """Listen to Python's audit events within the context."""
-        return audit_hook(_on_audit_event)
+        return audit_hook(_on_open, ["open"])
 
 
-def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if event != "open" or not is_listening():
+def _on_open(_event: str, arguments: tuple[Any, ...]) -> None:
+    if not is_listening():
         return
     path = str(arguments[0])
     if _is_data_file(path, (os.getcwd(),)):  # a check runs in its scratch directory

@@ -69,7 +69,7 @@ class FileTimeInterceptor(Interceptor):
                 stat = self._with_virtual_times(real_stat)
                 stack.enter_context(patched(os, name, stat))
                 stack.enter_context(_with_capabilities_of(real_stat, stat))
-            stack.enter_context(audit_hook(self._on_audit_event))
+            stack.enter_context(audit_hook(self._on_audit_event, _RELEVANT_AUDIT_EVENTS))
             stack.enter_context(self._clock.before_advance(self._stamp_changed_files))
             yield
 
@@ -82,7 +82,7 @@ class FileTimeInterceptor(Interceptor):
         self._was_written.clear()
 
     def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in _RELEVANT_AUDIT_EVENTS or self._directory is None:
+        if self._directory is None:
             return
         path = arguments[1] if event in _LINK_EVENTS else arguments[0]
         if not str(path).startswith(self._directory):

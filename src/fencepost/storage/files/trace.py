@@ -32,7 +32,7 @@ class FileTraceInterceptor(Interceptor):
 
     def installed(self) -> AbstractContextManager[None]:
         """Listen to Python's audit events within the context."""
-        return audit_hook(_on_audit_event)
+        return audit_hook(_on_audit_event, ["open", *_ACTIONS])
 
 
 def record_stat(path: object) -> None:
@@ -42,7 +42,7 @@ def record_stat(path: object) -> None:
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if (event != "open" and event not in _ACTIONS) or not is_recording():
+    if not is_recording():
         return
     name = _data_file_name(arguments[0])
     if event == "open":

@@ -52,7 +52,7 @@ Function = Callable[..., Any]
 def guarded() -> Iterator[None]:
     """Check where Python's sockets connect, and which handshakes they send, within the context."""
     with (
-        audit_hook(_check_audit_event),
+        audit_hook(_check_audit_event, ["socket.connect", "socket.sendto", "socket.sendmsg"]),
         # Audit events do not include the result of a lookup, the port that a server gets, or the data that is sent.
         # The functions that know these are wrapped instead.
         _wrapped(socket, "getaddrinfo", _checking_lookup),
@@ -76,8 +76,7 @@ def _wrapped(owner: object, name: str, wrap: Callable[[Function], Function]) -> 
 
 
 def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
-    # Unrelated events still arrive at shutdown, after Python has cleared this module, so they must not need a global.
-    if event not in ("socket.connect", "socket.sendto", "socket.sendmsg") or not guard.is_watching:
+    if not guard.is_watching:
         return
     sender, address = arguments
     if event == "socket.connect":
