@@ -15,8 +15,9 @@ from fencepost.races.reports import Failure, Report
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
 from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
+from fencepost.schedules.recall import Recall
 from fencepost.schedules.search import Coverage, Search, simplest
-from fencepost.schedules.strategies import replay
+from fencepost.schedules.strategies import Chooser, replay
 from fencepost.storage.database import Database
 
 DEFAULT_BUDGET = 2_000
@@ -66,7 +67,8 @@ class _Explorer:
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
 
-        known = [checked for checked, _ in calibration.pairs.values()]
+        serial = [checked for checked, _ in calibration.pairs.values()]
+        known = list(serial)
         if self._options.schedule is not None:
             known.append(self._executor.observe(replay(self._options.schedule)))
         for observation in known:
@@ -76,7 +78,7 @@ class _Explorer:
         restarts = 0
         while True:
             try:
-                return self._search(list(calibration.warnings()))
+                return self._search([] if restarts else serial, list(calibration.warnings()))
             except Diverged as error:
                 if restarts == MAX_RESTARTS:
                     raise not_repeated(str(error), self._executor.latest.execution) from None
@@ -92,17 +94,24 @@ class _Explorer:
             return self._explain(failure)
         return Report.of(Coverage(schedules=1, complete=True), refusals={}, masked=[], warnings=[])
 
-    def _search(self, warnings: Sequence[str]) -> Report | Failure:
+    def _search(self, known: Sequence[Observation], warnings: Sequence[str]) -> Report | Failure:
+        """The schedules of the ``known`` observations count, but do not run again."""
         executor = self._executor
         options = self._options
-        search = Search(
-            executor.run, executor.independence, budget=options.budget, max_preemptions=options.max_preemptions
-        )
+        known_by_schedule = {observation.execution.schedule: observation for observation in known}
+        recall = Recall()
+        for observation in known:
+            recall.add(observation.execution)
+
+        def run(choose: Chooser) -> Execution:
+            return recall.find(choose) or executor.run(choose)
+
+        search = Search(run, executor.independence, budget=options.budget, max_preemptions=options.max_preemptions)
         refusals: Counter[Reason] = Counter()
-        for _ in search:
+        for execution in search:
             if search.coverage.schedules == 1:  # the search may start over
                 refusals.clear()
-            observation = executor.latest
+            observation = known_by_schedule[execution.schedule] if execution.is_recalled else executor.latest
             self._oracle.scrutinize(observation, executor.seed.catalog)
             verdict = self._oracle.verdict(observation)
             if verdict.problem is None:
