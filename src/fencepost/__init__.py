@@ -39,6 +39,7 @@ from fencepost.model.lease_queue import LeaseQueue
 from fencepost.program.inside import did
 
 if TYPE_CHECKING:
+    from fencepost.gate.runner.confirm_bug import confirm_bug
     from fencepost.races.postgres import postgres
     from fencepost.races.public import RaceFound, RaceWarning, race
     from fencepost.races.reports import Report
@@ -53,6 +54,7 @@ _LAZY = {
     "RaceWarning": "fencepost.races.public",
     "Refusal": "fencepost.schedules.executions",
     "Report": "fencepost.races.reports",
+    "confirm_bug": "fencepost.gate.runner.confirm_bug",
     "postgres": "fencepost.races.postgres",
     "race": "fencepost.races.public",
     "sqlite": "fencepost.races.sqlite",
@@ -93,6 +95,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "beside_a_copy",
     "both_halfway",
     "cancelled",
+    "confirm_bug",
     "copied_within",
     "in_a_copy",
     "in_own_loop",

@@ -57,7 +57,7 @@ def test_a_correct_target_is_valid(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_broken_target_is_invalid_and_its_reproducer_runs_standalone(tmp_path, broken_inbox):
+def test_a_broken_target_is_invalid_and_its_reproducer_shows_the_bug(tmp_path, broken_inbox):
     process = fencepost(tmp_path, "gate", broken_inbox, "-k", "replay")
     assert process.returncode == 1
     assert len(written(tmp_path)["failures"]) > 1
@@ -65,7 +65,8 @@ def test_a_broken_target_is_invalid_and_its_reproducer_runs_standalone(tmp_path,
     assert "import sqlite3" not in process.stdout
     (reproducer,) = re.findall(r"^  reproducer: (.*)", process.stdout, re.MULTILINE)
     assert reproducer == "fencepost-results/reproduce_wrong_wrong_result.py"
-    assert run(tmp_path, sys.executable, reproducer).returncode == 0
+    shown = run(tmp_path, sys.executable, reproducer)
+    assert (shown.returncode, shown.stdout.splitlines()[-1]) == (1, "This run showed the bug.")
     assert "wrong.py" in result_file(tmp_path, "report.html")
 
 

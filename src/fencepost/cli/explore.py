@@ -8,9 +8,9 @@ from fencepost.base.host import changed_environment
 from fencepost.base.text import one_line
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
-from fencepost.gate.engine.exploration import SHORT, Exploration
+from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import explore
-from fencepost.gate.results import Check, Result, Status, Variants, Verdict
+from fencepost.gate.results import SHORT, Check, Result, Status, Variants, Verdict
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant

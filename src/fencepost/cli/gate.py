@@ -14,7 +14,7 @@ from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.outcomes import UNJUDGED, path_of
+from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.settings import RunSettings, database_from_environment
@@ -123,7 +123,7 @@ def _arguments_to_repeat(options: GateOptions) -> list[str]:
 def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
     arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / "junit.xml")]
     if options.keyword:
-        arguments += ["-k", f"{UNJUDGED} or ({options.keyword})"]  # a file that cannot be loaded is never deselected
+        arguments += ["-k", options.keyword]
     if options.exit_first:
         arguments.append("-x")
     return [*arguments, *options.pytest_arguments]

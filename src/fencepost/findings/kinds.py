@@ -88,7 +88,11 @@ class Kind(StrEnum):
     JOB_DUPLICATED = "job-duplicated"
     """A job runs more often than the queue guarantees."""
     JOB_DELAYED = "job-delayed"
-    """A job stays claimed by a worker that is not running it."""
+    """A job stays claimed by a worker that is not running it, or waits behind one that keeps failing."""
+    EARLY_RETRY = "early-retry"
+    """A job that has failed is started again before its back-off has ended."""
+    STALE_WRITE = "stale-write"
+    """A worker whose lease has expired overwrites the result of its successor."""
     SLOW_SHUTDOWN = "slow-shutdown"
     """A worker is still running when the grace period after its stop signal ends."""
     WORKER_STALLED = "worker-stalled"
@@ -103,7 +107,7 @@ class Kind(StrEnum):
                 return Severity.LOW
             case Kind.LOCK_NOT_RELEASED | Kind.HANG | Kind.PROCESS_EXIT:
                 return Severity.MEDIUM
-            case Kind.JOB_DELAYED | Kind.SLOW_SHUTDOWN | Kind.WORKER_STALLED:
+            case Kind.JOB_DELAYED | Kind.EARLY_RETRY | Kind.SLOW_SHUTDOWN | Kind.WORKER_STALLED:
                 return Severity.MEDIUM
             case _:
                 return Severity.HIGH
@@ -203,6 +207,10 @@ class Trigger(Enum):
     """Another process, thread or task makes a call at the same time."""
     LOCK_TIMEOUT = auto()
     """Another connection holds a lock for longer than the call waits."""
+    JOB_FAILURE = auto()
+    """A job raises an exception."""
+    BACKLOG = auto()
+    """A job waits for long before a worker takes it."""
     SLOW_JOB = auto()
     """A job takes longer than its lease."""
     MIXED_VERSIONS = auto()

@@ -135,6 +135,12 @@ class CallTrace:
     """False if accesses are known to be missing. Then nothing may be concluded from the absence of one."""
 
     @property
+    def stopped_in_open(self) -> bool:
+        """Whether the call had to begin with ``open``, and got no further."""
+        milestones = [event.what for event in self.events if isinstance(event.what, Milestone)]
+        return Milestone.OPENING in milestones and Milestone.OPENED not in milestones
+
+    @property
     def effects(self) -> list[EffectCall]:
         return [event.what for event in self.events if isinstance(event.what, EffectCall)]
 

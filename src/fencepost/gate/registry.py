@@ -34,13 +34,17 @@ from fencepost.gate.techniques.with_cancellation import WithCancellation
 
 
 def techniques_for(target: Target) -> list[Technique]:
-    """Return the techniques that may apply to a target. The techniques that need only one process come first."""
+    """Return the techniques that may apply to a target. Those that find the most bugs for their time come first."""
     techniques: list[Technique] = [
         Answers(),
-        WithCancellation(Blocked()),
-        Cancel(),
         WithCancellation(Interleave()),
         Interrupt(),
+        WithCancellation(Blocked()),
+        Cancel(),
+        WithCancellation(Kill()),
+        WithCancellation(PowerLoss()),
+        WithCancellation(ServerFaults()),
+        WithCancellation(Syscalls()),
         Programs(),
         TableReplay(target.table_state) if isinstance(target, Exercise) else Replay(),
         Threads(),
@@ -48,15 +52,7 @@ def techniques_for(target: Target) -> list[Technique]:
     ]
     if isinstance(target, Exercise) and target.contract:
         techniques += [Clauses(target.contract), Tidy()]
-    techniques += [
-        Versions(),
-        WithCancellation(Crowd()),
-        Forks(),
-        WithCancellation(Kill()),
-        WithCancellation(PowerLoss()),
-        WithCancellation(ServerFaults()),
-        WithCancellation(Syscalls()),
-    ]
+    techniques += [Versions(), WithCancellation(Crowd()), Forks()]
     if isinstance(target.model, LockModel):
         return _for_lock(techniques)
     return techniques

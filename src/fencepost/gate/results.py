@@ -21,6 +21,9 @@ CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a loc
 CHECK_TIMEOUT_S = 60.0
 SEED_LIMIT = 10**6  # a seed should be short enough to type
 
+SHORT = "short"
+"""The part of a technique that tries the shortest scenarios of all operations. It runs first, to fail fast."""
+
 JsonObject = dict[str, Any]
 
 Variants = tuple[str, ...]
@@ -146,6 +149,8 @@ class Finding:
     """The directories of the project from which the reproducer imports, relative to the working directory."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
+    self_checking: list[str] = field(default_factory=list)
+    """``Result.reproducer``, with an exit status that says whether it has shown the bug. Empty if that has one."""
     script: list[str] = field(default_factory=list)
     """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it needs no tool pasted in."""
     state: list[StateRow] = field(default_factory=list)
@@ -170,6 +175,7 @@ class Finding:
             self,
             diagnostic=self.diagnostic.printable(),
             reproduction_detail=one_line(self.reproduction_detail),
+            self_checking=printable_lines(self.self_checking),
             script=printable_lines(self.script),
             state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
         )

@@ -37,13 +37,18 @@ class ReachedFailpoint(NamedTuple):
     """A failpoint at which a thread of a worker is waiting."""
 
     report: FailpointReport
-    occurrence: int  # counts the reports with this label from 1, across all threads of all workers
+    occurrence: (
+        int  # counts the reports with this label from 1, across all threads of all workers, since the last failure
+    )
     sender: bytes
+    failures: int = 0  # how many attempts at a job have failed before
+    is_doomed: bool = False  # whether this is the start of an attempt that fails
 
     @property
     def name(self) -> str:
-        """The name by which a check refers to it, such as "COMMIT #2"."""
-        return f"{self.report.label} #{self.occurrence}"
+        """The name by which a check refers to it, such as "COMMIT #2" or "COMMIT #1 after failure 2"."""
+        name = f"{self.report.label} #{self.occurrence}"
+        return f"{name} after failure {self.failures}" if self.failures else name
 
 
 class PausedWorker(NamedTuple):
@@ -74,6 +79,10 @@ class DeploymentClock:
         """Advance the time of day of all workers."""
         self.board.clock_offset_ns += round(seconds * 1e9)
 
+    def leap(self, seconds: float) -> None:
+        """Like ``advance``. A subclass may also move the clock by which the workers time their waits."""
+        self.advance(seconds)
+
 
 class Deployment:
     """The workers of one check. As a context manager, it kills them on exit.
@@ -95,6 +104,8 @@ class Deployment:
         self.board = self.clock.board
         self.completions: Counter[str] = Counter()  # by job
         self.starts: Counter[str] = Counter()
+        self.failures: Counter[str] = Counter()
+        self._failures_due: Counter[str] = Counter()
         self._settle_s = settle_s
         self._is_settled = is_settled
         self._times_reached: Counter[str] = Counter()  # by label
@@ -126,19 +137,42 @@ class Deployment:
             signal_process_tree(signal.SIGKILL, producer)
         return bool(producer.poll() == 0)
 
+    def fail(self, job: str, times: int = 1) -> None:
+        """Make the next attempts at this job raise an exception before its effect."""
+        self._failures_due[job] = times
+
+    @property
+    def has_failures_due(self) -> bool:
+        """Whether an attempt that ``fail`` has asked for is yet to start."""
+        return self._failures_due.total() > 0
+
     def start_worker(self, delay_s: float = 0) -> psutil.Popen:
         """Advance the clock of all workers, and start another one."""
         self.clock.advance(delay_s)
         return self.launcher.start_worker()
 
     def start_paused(
-        self, failpoint: str, timeout_s: float = STARTUP_TIMEOUT_S, job_s: float = JOB_DURATION_S
+        self,
+        failpoint: str,
+        timeout_s: float = STARTUP_TIMEOUT_S,
+        job_s: float = JOB_DURATION_S,
+        backoffs_s: Sequence[float] = (),
     ) -> PausedWorker | None:
-        """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there."""
+        """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there.
+
+        Each time that the worker has settled on its way, the clock leaps over the next of ``backoffs_s``.
+        """
         self._pause_at = failpoint
         self.board.reports_statements = True
         worker = self.start_worker()
-        self.wait(timeout_s, lambda: self._paused_at is not None or worker.poll() is not None)
+
+        def has_stopped() -> bool:
+            return self._paused_at is not None or worker.poll() is not None
+
+        for backoff_s in backoffs_s:
+            if not self.wait(self._settle_s, has_stopped):
+                self.clock.leap(backoff_s)
+        self.wait(timeout_s, has_stopped)
         if self._paused_at is None:
             return None
         if self._paused_at.report.kind is WorkerFailpointKind.JOB_START:
@@ -172,6 +206,10 @@ class Deployment:
 
     def resume(self, failpoint: ReachedFailpoint, response: FailpointResponse = FailpointResponse.RESUME) -> None:
         """Let the thread that waits at this failpoint continue."""
+        if failpoint.is_doomed and failpoint.report.job:
+            response = FailpointResponse.FAIL
+            self.failures[failpoint.report.job] += 1
+            self._times_reached.clear()  # how often a worker has polled by now differs from run to run
         with contextlib.suppress(ConnectionError):  # it is dead, or a signal handler has raised in it
             self._socket.sendto(response.value, failpoint.sender)
 
@@ -226,8 +264,12 @@ class Deployment:
         datagram, address = self._socket.recvfrom(MAX_DATAGRAM_BYTES)
         report = FailpointReport.decode(datagram)
         self._times_reached[report.label] += 1
+        is_doomed = False
         if report.kind is WorkerFailpointKind.JOB_START and report.job:
             self.starts[report.job] += 1
+            is_doomed = self._failures_due[report.job] > 0
+            if is_doomed:
+                self._failures_due[report.job] -= 1
         if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
             self.completions[report.job] += 1
-        return ReachedFailpoint(report, self._times_reached[report.label], address)
+        return ReachedFailpoint(report, self._times_reached[report.label], address, self.failures.total(), is_doomed)

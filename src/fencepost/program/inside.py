@@ -5,10 +5,11 @@ import signal
 import socket
 import sys
 import threading
+import zlib
 from collections.abc import Callable
 from typing import NamedTuple, NoReturn
 
-from fencepost.program.call_sites import CallStack
+from fencepost.program.call_sites import CallStack, call_stack
 from fencepost.program.slow_job import can_await, job_style, run_other_tasks
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
@@ -19,6 +20,7 @@ from fencepost.program.worker_protocol import (
     FailpointResponse,
     JobStyle,
     WorkerFailpointKind,
+    start_label,
 )
 
 
@@ -45,7 +47,8 @@ THIS_WORKER_PROCESS = WorkerProcessState()
 def did(*given: object) -> None:
     """Record that the job named in the arguments has had its irreversible effect, such as sending an email.
 
-    Outside a check of a whole worker, nothing is recorded.
+    Outside a check of a whole worker, nothing is recorded. In a check, it may raise ``ConnectionError`` instead, as the
+    real effect could.
     """
     report_jobs(given, is_awaited=can_await(sys._getframe(1)))  # noqa: SLF001 - documented
 
@@ -56,7 +59,10 @@ def report_jobs(given: object, *, is_awaited: bool) -> None:
         style = job_style(is_awaited=is_awaited)
         THIS_WORKER_PROCESS.runs_jobs = True
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_START, job, None)
-        report_failpoint(WorkerFailpointKind.JOB_START, f"the start of job {job}", job=job, style=style)
+        response = report_failpoint(WorkerFailpointKind.JOB_START, start_label(job), job=job, style=style)
+        if response is FailpointResponse.FAIL:
+            THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_FAILED, job, None)
+            raise ConnectionError("Fencepost makes this attempt fail")
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_DONE, job, None)
         report_failpoint(WorkerFailpointKind.JOB_DONE, f"did {job}", job=job)
 
@@ -107,7 +113,8 @@ def report_failpoint(
     if directory is None:
         return FailpointResponse.RESUME
     report = FailpointReport(kind, label, job, sent_at, os.getpid(), threading.get_native_id(), time_limit_signal())
-    report = report._replace(job_style=style)
+    stack = caller.stack if caller else call_stack()
+    report = report._replace(job_style=style, stack_id=zlib.crc32(ascii(stack).encode()))
     if caller:
         report = report._replace(caller_thread_id=caller.thread_id, is_implicit=caller.is_implicit)
     # Each report has its own socket, so threads and forks never receive each other's messages. It is not connected:

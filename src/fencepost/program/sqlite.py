@@ -6,6 +6,7 @@ import os
 import sqlite3
 import sys
 import tempfile
+import threading
 import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,6 +16,8 @@ from fencepost.program.data_files import DATABASE_NAME, is_data_file
 from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.turns import STATEMENT
+
+SHORT_WRITE_S = 0.2
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
@@ -97,14 +100,34 @@ def while_written(call: Callable[[], object], number: int, address: str = "") ->
         before_statement(call, number, lambda: [writer.execute("BEGIN IMMEDIATE") for writer in writers])
 
 
-def connect_to_databases(address: str, stack: contextlib.ExitStack) -> list[sqlite3.Connection]:
+def during_write(call: Callable[[], object], number: int, address: str) -> None:
+    """Run ``call``. Just before its SQL statement with this number, other connections take the write locks briefly.
+
+    The call must open its own connection, and may create the database.
+    """
+    with contextlib.ExitStack() as stack:
+
+        def write() -> None:
+            for writer in connect_to_databases(address, stack, may_be_empty=True):
+                writer.execute("BEGIN IMMEDIATE")
+                release = threading.Timer(SHORT_WRITE_S, writer.rollback)
+                release.start()
+                stack.callback(release.join)
+
+        before_statement(call, number, write)
+
+
+def connect_to_databases(
+    address: str, stack: contextlib.ExitStack, *, may_be_empty: bool = False
+) -> list[sqlite3.Connection]:
     """Connect to each database in the directory of ``address``, until the stack is closed.
 
     Reproducers from earlier releases pass no address. They run in the user's directory, and mean only one file in it.
     """
     paths = [Path(DATABASE_NAME)]
     if address:
-        files = [path for path in sorted(Path(address).parent.rglob("*")) if path.is_file() and path.stat().st_size]
+        files = [path for path in sorted(Path(address).parent.rglob("*")) if path.is_file()]
+        files = [path for path in files if may_be_empty or path.stat().st_size]
         paths = [path for path in files if not path.name.endswith(("-journal", "-shm", "-wal"))]
     connections = []
     for path in paths:

@@ -2,13 +2,14 @@
 
 import signal
 
-from fencepost.program.deployment import STARTUP_TIMEOUT_S, Deployment, PausedWorker
+from fencepost.program.deployment import DEFAULT_SETTLE_S, STARTUP_TIMEOUT_S, Deployment, PausedWorker, ReachedFailpoint
 from fencepost.program.processes import descendants_of
 from fencepost.program.worker_protocol import WorkerFailpointKind
 
 STOP_GRACE_S = 10  # Docker kills a container this long after SIGTERM; Kubernetes waits for 30 s
 SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal handler
 CHILD_JOB_S = 2  # how long the job of a child process lasts after a stop signal, so that its parent must wait for it
+BRIEF_S = 0.5  # enough to act on a read, and less than a back-off
 
 
 def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
@@ -59,9 +60,36 @@ def pause_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -
     """Suspend the worker while its lease expires and a successor runs, and then resume it."""
     deployment.signal_worker(worker.process, signal.SIGSTOP)
     deployment.start_successor(lease_s)
+    wake_worker(deployment, worker)
+    deployment.settle()
+
+
+def pause_briefly(deployment: Deployment, worker: PausedWorker, timeout_s: float = DEFAULT_SETTLE_S) -> None:
+    """Suspend the worker after a read, until a successor has made the same read and acted on it. No lease expires."""
+    deployment.signal_worker(worker.process, signal.SIGSTOP)
+    start_and_await_read(deployment, worker.failpoint.report.label, timeout_s)
+    deployment.wait(timeout_s, lambda: not deployment.has_failures_due)
+    deployment.wait(BRIEF_S)
+    wake_worker(deployment, worker)
+
+
+def start_and_await_read(deployment: Deployment, label: str, timeout_s: float) -> None:
+    """Start a worker, and wait until a statement with this label has been executed."""
+    labels = set()
+
+    def note(failpoint: ReachedFailpoint) -> None:
+        labels.add(failpoint.report.label)
+
+    deployment.board.reports_statements = True
+    deployment.start_worker()
+    deployment.wait(timeout_s, lambda: label in labels, note)
+    deployment.board.reports_statements = False
+
+
+def wake_worker(deployment: Deployment, worker: PausedWorker) -> None:
+    """Let a suspended worker continue from its failpoint."""
     deployment.signal_worker(worker.process, signal.SIGCONT)
     deployment.resume(worker.failpoint)
-    deployment.settle()
 
 
 def lose_statement_result(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:

@@ -27,6 +27,7 @@ class WorkerFailpointKind(enum.StrEnum):
     STATEMENT = enum.auto()  # received the result of a statement
     JOB_START = enum.auto()  # entered ``did``: the effect of the job has not happened yet
     JOB_DONE = enum.auto()  # caused the effect of the job
+    JOB_FAILED = enum.auto()  # raised in place of that; this is a step of a history, but never a failpoint
 
 
 class JobStyle(enum.StrEnum):
@@ -51,6 +52,7 @@ class FailpointReport(NamedTuple):
     caller_thread_id: int | None = None  # the thread that has sent the statement, if ``thread_id`` is the proxy's
     is_implicit: bool = False  # whether the driver has sent the statement on its own
     job_style: JobStyle | None = None  # only at the start of a job
+    stack_id: int = 0  # the same for all statements that the same lines of code have sent
 
     def encode(self) -> bytes:
         return json.dumps(self._asdict()).encode()
@@ -68,6 +70,7 @@ class FailpointResponse(enum.Enum):
 
     RESUME = b"resume"
     LOSE_RESULT = b"lose result"
+    FAIL = b"fail"  # raise an exception in place of the job's effect
     TAKE_LONG = b"take long"  # stay in the job until the next response
 
 
@@ -85,6 +88,11 @@ class Board(ctypes.Structure):
     def open(cls, directory: str | os.PathLike[str]) -> Self:
         """Map the board of the deployment in this directory."""
         return cls.from_buffer(map_shared_file(os.path.join(directory, "board"), ctypes.sizeof(cls)))
+
+
+def start_label(job: str) -> str:
+    """Return the label of the failpoint before the effect of a job."""
+    return f"the start of job {job}"
 
 
 def map_shared_file(path: str, size: int) -> mmap.mmap:

@@ -116,3 +116,15 @@ def enqueue_or_exit(deployment: Deployment, jobs: Sequence[str]) -> None:
     producer = deployment.put(jobs)
     if producer.returncode != 0:
         sys.exit(f"cannot enqueue the jobs: {deployment.launcher.log_path(producer).read_text(errors='replace')}")
+
+
+def conclude(*, is_shown: bool | None, is_certain: bool = True) -> NoReturn:
+    """Say whether the run has shown the bug, and exit: with status 1 if so, 0 if not, and 2 if that is unknown."""
+    if is_shown is None:
+        print("\nThis program cannot tell whether the bug is there. To find out, run the check again.")
+        sys.exit(2)
+    if not is_shown:
+        print("\nThis run did not show the bug.")
+        sys.exit(0)
+    print("\nThis run showed the bug" + ("." if is_certain else ", unless the lease goes by the database's clock."))
+    sys.exit(1)

@@ -11,7 +11,7 @@ from fencepost.findings.display import ERASE_LINE, Display, Progress
 from fencepost.gate.report.progress import gate_progress
 from fencepost.gate.report.table import tabulate
 from fencepost.gate.report.terminal import report, table_lines
-from fencepost.gate.results import Check, Result, Status
+from fencepost.gate.results import Result, Status
 from tests.gate.report.samples import found, outcome_of, run_of
 
 pytestmark = pytest.mark.unit
@@ -101,8 +101,8 @@ def test_a_pipe_gets_a_line_of_progress_only_after_an_interval(monkeypatch):
 
 
 def test_the_progress_counts_bugs_rather_than_failed_checks():
-    progress = gate_progress([found(), found(name="threads[1]")], [Check("kill", "a")] * 2, jobs=1, elapsed_s=1)
-    assert (progress.text, progress.fraction, progress.found) == ("2 of 4 checks, about 0 s left", 0.5, "1 bug")
+    progress = gate_progress([found(), found(name="threads[1]")], remaining=2, elapsed_s=1)
+    assert (progress.text, progress.fraction, progress.found) == ("2 of 4 checks, after 1 s", 0.5, "1 bug")
 
 
 @pytest.mark.parametrize("stream_type", [Terminal, io.StringIO])
@@ -112,7 +112,7 @@ def test_a_bug_is_announced_once_while_the_run_goes_on(stream_type, monkeypatch)
     shown = Display(stream)
     outcomes = [found(), found(name="threads[1]")]
     for count in (1, 2):
-        shown.show_progress(gate_progress(outcomes[:count], [Check("kill", "a")], jobs=1, elapsed_s=1))
+        shown.show_progress(gate_progress(outcomes[:count], remaining=1, elapsed_s=1))
     (announcement,) = re.findall("so far: .*", COLOR.sub("", stream.getvalue()))
     assert outcomes[0].result.finding.diagnostic.message in announcement
     assert "Ctrl-C" in announcement

@@ -31,7 +31,7 @@ def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
         found(name="interleave[a]", reproducer=["first()"]),
         found(name="interleave[b]", reproducer=["same_bug()"]),
         found(replace(LOST_UPDATE, location=READ), "interleave[c]", reproducer=["second()"]),
-        found(PARTIAL_WRITE, file="tests/test my-shop.py", script=["script()"]),
+        found(PARTIAL_WRITE, file="tests/test my-shop.py", reproducer=["short()"], script=["standalone()"]),
         found(replace(LOST_UPDATE, kind=Kind.HANG), reproducer=[]),
         found(replace(LOST_UPDATE, kind=Kind.CHANGED_RESULT), reproducer=["- 1", "+ 2"]),
         outcome_of("kill[a]", Result(Status.ERROR, "open() raised", ["# a hint"])),
@@ -40,7 +40,7 @@ def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
     assert reproducers_in(tmp_path) == {
         "reproduce_settings_lost_update.py": "first()",
         "reproduce_settings_lost_update_2.py": "second()",
-        "reproduce_test_my_shop_partial_write.py": "script()",
+        "reproduce_test_my_shop_partial_write.py": "short()",
     }
 
 

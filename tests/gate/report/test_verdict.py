@@ -1,9 +1,8 @@
-"""How the outcomes of checks add up to a verdict, to the rows of the table, and to an estimate of the time left."""
+"""How the outcomes of checks add up to a verdict, and to the rows of the table."""
 
 import pytest
 
 from fencepost.gate.report.outcomes import Outcome
-from fencepost.gate.report.progress import estimate_seconds_left
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
 from fencepost.gate.report.verdict import decide
 from fencepost.gate.results import Check, Result, Status, Verdict
@@ -112,9 +111,3 @@ def test_a_check_that_does_not_apply_is_no_caveat():
     rows = tabulate([PASSED, Outcome("x.py::blocked[a]", Check("blocked", "a"), result)])
     assert verdict_with_caveats(Verdict.VALID, rows) == "valid"
     assert (rows[1].label, rows[1].description) == ("skipped", "there is no lock")
-
-
-def test_remaining_checks_are_expected_to_take_as_long_as_others_of_their_technique():
-    finished = [outcome(technique="kill", seconds=3), outcome(technique="replay", seconds=1)]
-    remaining = [Check("kill", "b"), Check("kill", "c"), Check("crowd", "1")]  # crowd gets the overall average, 2 s
-    assert estimate_seconds_left(finished, remaining, jobs=2) == 4

@@ -52,7 +52,8 @@ def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environ
     assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")
 
     process = run_script(tmp_path, finding, DATABASE_URL=f"sqlite:///{tmp_path}/real.db")
-    assert process.stdout.splitlines()[1:] == ["completions: {'a': 2, 'b': 1}", "expected: at most 1 for each job"]
+    assert process.stdout.splitlines()[1:3] == ["completions: {'a': 2, 'b': 1}", "expected: at most 1 for each job"]
+    assert (process.returncode, process.stdout.splitlines()[-1]) == (1, "This run showed the bug.")
     assert not (tmp_path / "real.db").exists()
 
 

@@ -16,6 +16,7 @@ from fencepost.gate.violations.problems import (
     OpenFailed,
     ResourceLeaked,
     SharedConnection,
+    TimeoutIgnored,
     UnreadableState,
     WrongEffects,
     WrongResult,
@@ -65,6 +66,11 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return ["no sequential order of the concurrent calls gives all of these results"]
         case UnreadableState(error_type, message):
             return [without_scratch_path(f"reading the stored state raised {error_type}: {message}")]
+        case TimeoutIgnored():
+            return [
+                "SQLite does not wait for a lock if that could deadlock, so a longer timeout does not help",
+                "if callers expect this error, declare it with @fencepost.busy, or in the model's method excused()",
+            ]
         case CorruptDatabase(message):
             return [f"SQLite's integrity check reports: {message}"]
         case WrongEffects() as problem:
@@ -113,7 +119,7 @@ def _of_result(operation: Operation, subject: str, reference: str, expected: Seq
 
 
 def _expected_text(result: object) -> str:
-    return f"{result.error} to be raised" if isinstance(result, Raised) and result != LOCKED else value_text(result)
+    return f"an exception ({result.error})" if isinstance(result, Raised) and result != LOCKED else value_text(result)
 
 
 def _most_similar_first(actual: str, texts: Iterable[str]) -> tuple[str, ...]:

@@ -11,7 +11,13 @@ from fencepost.gate.diagnosis.changed_results import ChangedResults
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.engine.observer import PROBING_CLIENT
 from fencepost.gate.reproducer import faults
-from fencepost.gate.violations.problems import AfterClockChange, AfterPowerLoss, NotLinearizable, Problem, WrongResult
+from fencepost.gate.violations.problems import (
+    AfterClockChange,
+    AfterPowerLoss,
+    NotLinearizable,
+    Problem,
+    WrongResult,
+)
 from fencepost.gate.violations.timeline import (
     ClockChanged,
     Fault,
@@ -61,6 +67,8 @@ class Conclusion:
     """The steps that the timeline must not leave out. The last one decides to which storage the remedy applies."""
     anomaly: Anomaly | None = None
     """The pattern of a race in SQL, if it calls for a remedy of its own."""
+    help: str = ""
+    """The remedy, if the rule knows a better one than that for its kind."""
 
 
 @dataclass

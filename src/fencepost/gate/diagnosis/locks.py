@@ -7,7 +7,7 @@ from fencepost.findings.traces import FileAction, FileOperation
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.phrases import condition, joined
-from fencepost.gate.diagnosis.races import explain_race
+from fencepost.gate.diagnosis.races import KEEP_THE_LOCK_FILE, deleted_file, explain_race
 from fencepost.gate.diagnosis.symptoms import explain_generally
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.violations.violation import LockHolders
@@ -21,7 +21,6 @@ _REMEDIES = {
     Trigger.CANCELLATION: "keep the token from before the lock is requested until its release has been confirmed",
     Trigger.FORK: "remember which process took the lock, and release it only in that process",
 }
-_KEEP_THE_FILE = "keep the lock file, or check after locking it that its path still leads to the same file"
 
 
 def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
@@ -31,7 +30,7 @@ def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: 
         if _is_granted_twice(evidence, lock):
             names = joined(call.name for call in evidence.suspect_race)
             general = replace(general, message=f"concurrent calls of {names} let two clients hold the lock at once")
-        return explain_race(evidence, counterfactuals) or general
+        return explain_race(evidence, counterfactuals) or _at_deletion(evidence, general)
     if not _is_about_lock(evidence) or evidence.failing is None:
         return general
     if evidence.trigger is Trigger.FORK:
@@ -53,6 +52,15 @@ def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: 
     return replace(general, message=f"{release.name} frees a lock that another client holds", stack=stack)
 
 
+def _at_deletion(evidence: Evidence, conclusion: Conclusion) -> Conclusion:
+    """If the lock is on a file, and a call of the race deletes one, point there."""
+    steps = [step for call in evidence.suspect_race for step in call.own_steps]
+    deletions = [step for step in steps if deleted_file(step)]
+    if deletions and any(step.is_flock for call in evidence.calls for step in call.steps):
+        return replace(conclusion, stack=deletions[0].event.stack, steps=deletions[:1])
+    return conclusion
+
+
 def _is_about_lock(evidence: Evidence) -> bool:
     """Return whether the symptom is in the lock, as opposed to other data of the same file."""
     lock = evidence.violation.layout
@@ -67,7 +75,7 @@ def remedy_for_lock(evidence: Evidence, conclusion: Conclusion) -> str | None:
     accesses = [step.access for call in evidence.calls for step in call.steps]
     actions = {access.action for access in accesses if isinstance(access, FileOperation)}
     if conclusion.trigger is Trigger.CONCURRENCY and {FileAction.LOCK, FileAction.DELETE} <= actions:
-        return _KEEP_THE_FILE
+        return KEEP_THE_LOCK_FILE
     return _REMEDIES.get(conclusion.trigger)
 
 

@@ -15,6 +15,8 @@ from fencepost.storage.files.trace import DATA
 _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
     Trigger.LOCK_TIMEOUT: "another client holds a lock that it needs",
+    Trigger.JOB_FAILURE: "it raises",
+    Trigger.BACKLOG: "it waits for long",
     Trigger.SLOW_JOB: "it takes longer than its lease",
     Trigger.MIXED_VERSIONS: "two versions share the storage",
     Trigger.CLOCK_CHANGE: "the clock changes",

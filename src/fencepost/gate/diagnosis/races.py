@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import combinations, permutations
+from itertools import combinations, permutations, product
 
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
-from fencepost.findings.traces import Command, FileOperation, Statement
+from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary
@@ -13,6 +13,18 @@ from fencepost.gate.diagnosis.phrases import joined
 from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
 from fencepost.model.base import LOCKED
 from fencepost.program.call_sites import CallStack
+
+KEEP_THE_LOCK_FILE = "keep the lock file, or check after locking it that its path still leads to the same file"
+
+
+@dataclass(frozen=True)
+class _FileLock:
+    """A call has locked the file that it opened last."""
+
+    call: TracedCall
+    name: str
+    opening: TracedStep
+    step: TracedStep
 
 
 @dataclass(frozen=True)
@@ -34,7 +46,13 @@ def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclu
     """Return the conclusion of the first rule that applies to any race, latest race first."""
     for race in reversed(evidence.races):
         rules = _Rules(evidence, counterfactuals, race)
-        conclusion = rules.partial_write() or rules.inconsistent_read() or rules.lost_update() or rules.check_then_act()
+        conclusion = (
+            rules.removed_lock()
+            or rules.partial_write()
+            or rules.inconsistent_read()
+            or rules.lost_update()
+            or rules.check_then_act()
+        )
         if conclusion:
             return conclusion
     return _explain_unreadable_file(evidence, counterfactuals)
@@ -83,6 +101,22 @@ class _Rules:
         self._has_wrong_results = evidence.has_wrong_results(race)
         self._is_only_suspect = self._has_wrong_results or (len(evidence.races) == 1 and evidence.faulted is None)
         self._pairs = [(one, other) for one, other in permutations(race, 2) if one.actor != other.actor]
+
+    def removed_lock(self) -> Conclusion | None:
+        """One call locks a file that is deleted, and before it ends, another locks a new file of the same name."""
+        locks = [lock for call in self._race for lock in _file_locks(call)]
+        deletions = [(call, step) for call in self._race for step in call.own_steps if deleted_file(step)]
+        for (old, new), (remover, deletion) in product(permutations(locks, 2), deletions):
+            is_one_name = old.name == new.name == deleted_file(deletion)
+            is_replaced = old.opening.time_ns < deletion.time_ns < new.opening.time_ns
+            overlap = new.step.time_ns < old.call.ended_ns and old.step.time_ns < new.call.ended_ns
+            if is_one_name and is_replaced and overlap and remover not in (old.call, new.call):
+                message = f"{remover.name} deletes its lock file, so two concurrent calls can both hold the lock"
+                conclusion = self._conclusion(
+                    Kind.RACE_CONDITION, message, [old.step, new.step, deletion], deletion.event.stack
+                )
+                return replace(conclusion, help=KEEP_THE_LOCK_FILE)
+        return None
 
     def partial_write(self) -> Conclusion | None:
         """Only the result of a reader is wrong, and it read between two commits, or from a half-written file."""
@@ -199,6 +233,24 @@ class _Rules:
             calls=self._race,
             steps=steps,
         )
+
+
+def _file_locks(call: TracedCall) -> Iterator[_FileLock]:
+    opened: tuple[str, TracedStep] | None = None
+    for step in call.own_steps:
+        match step.access:
+            case FileOperation(FileAction.LOCK) if opened:
+                yield _FileLock(call, *opened, step)
+            case FileOperation(name=name) if not step.is_flock and not step.is_stat:
+                opened = (name, step)
+
+
+def deleted_file(step: TracedStep) -> str | None:
+    match step.access:
+        case FileOperation(FileAction.DELETE, name):
+            return name
+        case _:
+            return None
 
 
 def _anomaly_of(stale: _StaleRead, write: TracedStep) -> Anomaly | None:

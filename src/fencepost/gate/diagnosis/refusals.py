@@ -7,6 +7,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Evidence
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.target.target import Target
+from fencepost.gate.violations.problems import TimeoutIgnored
 from fencepost.model.base import Raised
 from fencepost.model.comparison import same_result
 
@@ -21,6 +22,8 @@ _HALF_DONE = (Kind.PARTIAL_WRITE, Kind.INCONSISTENT_READ)
 def note_on_refusal(evidence: Evidence, kind: Kind, counterfactuals: Counterfactuals, target: Target) -> str | None:
     """Return the declaration that would excuse the violation, if one would and it is plausible."""
     if not target.traits.may_have_mistakes or _CONTENTION.isdisjoint(evidence.triggers):
+        return None
+    if isinstance(evidence.problem, TimeoutIgnored):  # its own note says this
         return None
     if kind in _HALF_DONE:  # the call was misled by what it read, and did not give up
         return None

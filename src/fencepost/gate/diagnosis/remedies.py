@@ -9,7 +9,7 @@ from fencepost.findings.traces import Command, FileAction, FileOperation, Statem
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.traced_calls import TracedStep
 from fencepost.gate.target.target import Target
-from fencepost.gate.violations.problems import CorruptDatabase, ForkBlocked, WrongEffects
+from fencepost.gate.violations.problems import CorruptDatabase, ForkBlocked, TimeoutIgnored, WrongEffects
 
 
 def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
@@ -18,6 +18,12 @@ def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
         return ""
     if isinstance(evidence.problem, WrongEffects):
         return _for_effects(evidence, evidence.problem, conclusion.trigger)
+    if isinstance(evidence.problem, TimeoutIgnored):
+        if evidence.problem.statement.upper().startswith("PRAGMA"):
+            return "retry the switch to WAL after a lock error, or make it once, before the processes start"
+        return "start a transaction that may write with BEGIN IMMEDIATE, or retry all of it after a lock error"
+    if conclusion.help:
+        return conclusion.help
     layer = _layer_of(conclusion.steps)
     return (
         _for_sharing(evidence, conclusion)

@@ -4,7 +4,9 @@ import math
 from dataclasses import replace
 
 from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.traces import Command
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import condition, joined, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.diagnosis.wrong_effects import explain_effects
@@ -23,6 +25,7 @@ from fencepost.gate.violations.problems import (
     ProcessExited,
     ResourceLeaked,
     SharedConnection,
+    TimeoutIgnored,
     UnreadableState,
     WrongEffects,
     WrongResult,
@@ -51,6 +54,11 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - on
             return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, symptom, [stuck]), stuck.stuck_stack)
         case Deadlock(operations):
             return _explain_deadlock(evidence, operations)
+        case TimeoutIgnored():
+            name = subject(evidence.faulted) if evidence.faulted else "a call"
+            message = f"{name} raises a lock error at once, despite its timeout, if another connection is writing"
+            stack = evidence.faulted.error_stack if evidence.faulted else ()
+            return _conclusion(evidence, Kind.RACE_CONDITION, message, stack)
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"
             predicate = f"exits the process with {error}" if error else "exits the process"
@@ -100,6 +108,9 @@ def _explain_deadlock(evidence: Evidence, operations: tuple[Operation, ...]) -> 
     names = joined(call.name for call in calls)
     if len(calls) > 1:
         message = f"concurrent calls of {names} wait for each other's locks forever"
+    elif calls and calls[0].steps and isinstance(calls[0].steps[-1].access, Command):
+        command = calls[0].steps[-1].access.words[0]
+        message = f"{names} waits forever in {command} if a concurrent call runs before that reaches the server"
     else:
         message = f"{names} waits forever for a lock that a concurrent call has not released"
     return _conclusion(evidence, Kind.HANG, message, calls[-1].error_stack if calls else ())
@@ -139,11 +150,24 @@ def explain_generally(evidence: Evidence) -> Conclusion:
         else:
             message = f"concurrent calls of {names} have an outcome that no sequential order gives{condition(faults)}"
         return _conclusion(evidence, Kind.RACE_CONDITION, message, _race_stack(evidence))
+    if faulted and faulted is failing and faulted.has_succeeded and evidence.trigger is Trigger.LOCK_TIMEOUT:
+        return _explain_hidden_lock_error(evidence, faulted)
     if faulted:
         message = _with_circumstances(evidence, _symptom(evidence), [failing] if failing else [])
         return _conclusion(evidence, Kind.FAILED_RECOVERY, message, _fault_stack(faulted) or error_stack)
     stack = error_stack or _last_stack(evidence.calls[-1] if evidence.calls else None)
     return _conclusion(evidence, Kind.WRONG_RESULT, _symptom(evidence) + condition(evidence.triggers), stack)
+
+
+def _explain_hidden_lock_error(evidence: Evidence, call: TracedCall) -> Conclusion:
+    """The call has returned, although a lock kept it from its work. Point to the statement that met the lock."""
+    fault_ns = call.faults[0][0].time_ns
+    later = [step for step in call.own_steps if step.time_ns > fault_ns]
+    writes = [step for step in later if step.impact.writes]
+    message = f"{call.name} hides a lock error, and returns a wrong result,{condition(evidence.triggers)}"
+    kind = Kind.ACKNOWLEDGED_WRITE_LOST if writes else Kind.FAILED_RECOVERY
+    suspects = writes or [step for step in later if step.impact.boundary is not Boundary.ROLLBACK][-1:]
+    return _conclusion(evidence, kind, message, suspects[0].event.stack if suspects else _fault_stack(call))
 
 
 def _symptom(evidence: Evidence) -> str:

@@ -29,6 +29,8 @@ MIN_REPEATS_OF_POLLING = 10
 TEXT_WIDTH = 160
 
 _LONG_HASH = re.compile(r"(?P<start>[0-9a-f]{8})[0-9a-f]{16,}")
+_INTROSPECTION = re.compile(r"\bpg_catalog\.pg_type\b|\b(current_setting|set_config)\('jit'")
+"""A driver such as asyncpg looks up a type when it first meets it, and turns off the compiler meanwhile."""
 
 _Timed = tuple[float, Entry]
 
@@ -206,13 +208,13 @@ class _Builder:
         return Entry(Role.ACCESS, text, call.actor, self._locator.locate(step.event.stack))
 
     def _informative_steps(self, call: TracedCall) -> list[TracedStep]:
-        """Leave out ``open`` unless it matters, and a ``stat`` that only precedes the opening of the same file."""
+        """Leave out ``open`` unless it matters, a driver's own queries, and a ``stat`` before opening that file."""
         open_matters = self._opens_race or any(step.in_open and step in self._key_steps for step in call.steps)
         steps = call.steps if open_matters else call.own_steps
         informative = []
         for step, following in zip(steps, [*steps[1:], None], strict=False):
             is_redundant = step.is_stat and following is not None and following.impact.reads == step.impact.reads
-            if step in self._key_steps or not is_redundant:
+            if step in self._key_steps or not (is_redundant or _is_introspection(step)):
                 informative.append(step)
         return informative
 
@@ -250,6 +252,10 @@ def _next_request_ns(call: TracedCall, event: Event) -> int:
         else:  # perhaps an implicit BEGIN, which is sent with the first statement
             request = same_line[:2]
     return request[-1].time_ns if request else event.time_ns
+
+
+def _is_introspection(step: TracedStep) -> bool:
+    return isinstance(step.access, Statement) and _INTROSPECTION.search(step.access.sql) is not None
 
 
 def _is_polling(step: TracedStep) -> bool:

@@ -118,9 +118,9 @@ class TracedCall:
         """The steps of the operation itself, or those of ``open`` if the call got no further."""
         return self.steps if self.stopped_in_open else [step for step in self.steps if not step.in_open]
 
-    @property
+    @cached_property
     def stopped_in_open(self) -> bool:
-        return self._event_of(Milestone.OPENING) is not None and self._event_of(Milestone.OPENED) is None
+        return self.trace.stopped_in_open
 
     @property
     def opened_ns(self) -> int | None:

@@ -9,10 +9,11 @@ from typing import TypeVar
 
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.deadline import Deadline
-from fencepost.gate.engine.exploration import SHORT, Exploration
+from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.session import Session
 from fencepost.gate.explored import ExploredRace
+from fencepost.gate.results import SHORT
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from fencepost.gate.target.target import Target

@@ -8,12 +8,11 @@ from collections.abc import Hashable, Sequence
 from functools import cached_property
 
 from fencepost.gate.engine.probes import ProbedModel
+from fencepost.gate.results import SHORT
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT
 from fencepost.model.explore import Scenario, StateSpace
 
-SHORT = "short"
-"""The part of a technique that tries the shortest scenarios of all operations. It runs first, to fail fast."""
 SHORT_STATES = 50  # the short scenarios start in this many states, so that they need no full exploration
 
 

@@ -99,6 +99,7 @@ class Snapshots:
             snapshot = replace(snapshot, content=setup.content, time=snapshot.time + setup.elapsed_s)
         if not self._reuse.is_active:
             self._clients.close()
+        self._target.module_state.restore()
         in_use = self._clients.any_open
         self._clients.handles.are_reused = in_use
 

@@ -7,10 +7,11 @@ from collections import Counter
 from collections.abc import Hashable, Sequence
 
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.exploration import SHORT, operation_parts
+from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.exercises.problems import SideEffect
 from fencepost.gate.exercises.surroundings import Surroundings
+from fencepost.gate.results import SHORT
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique

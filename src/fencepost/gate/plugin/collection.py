@@ -25,6 +25,7 @@ from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.protocol import TechniqueInfo
 
+NUMBER_SIGN = "\N{MASCULINE ORDINAL INDICATOR}"  # pytest allows only letters and a few signs, and this is a letter
 WHOLE_FILE = ""
 """The selector of a ``FILE`` that is not followed by ``::CHECK``."""
 
@@ -169,14 +170,20 @@ def target_files(
     return files
 
 
-def let_keywords_match_paths(expression: str, items: Sequence[CheckItem]) -> None:
-    """Let a word of ``-k`` match file paths, but only if it matches no check name."""
+def adapt_keywords(expression: str, items: Sequence[CheckItem]) -> str:
+    """Return the expression of ``-k`` in a form that pytest accepts, and prepare the items for it.
+
+    A word may contain the ``#`` of a failpoint. It also matches file paths, but only if it matches no check name.
+    """
+    for item in items:
+        item.extra_keyword_matches.add(item.name.replace("#", NUMBER_SIGN))
     for word in re.findall(r"[^\s()]+", expression.lower()):
         if any(word in item.name.lower() for item in items):
             continue
         for item in items:
             if word in item.file.nodeid.lower():
                 item.extra_keyword_matches.add(word)
+    return expression.replace("#", NUMBER_SIGN)
 
 
 def _similar_names(selector: str, checks: Sequence[Check]) -> list[str]:

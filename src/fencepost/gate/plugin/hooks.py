@@ -18,13 +18,13 @@ from fencepost.findings.accepted import AcceptedGateFinding
 from fencepost.findings.display import Display, Progress
 from fencepost.findings.paths import relative_path
 from fencepost.gate.plugin import known
-from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
+from fencepost.gate.plugin.collection import CheckItem, TargetFile, adapt_keywords, target_files
 from fencepost.gate.plugin.scheduler import CheckScheduler
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.issue import issue_lines
 from fencepost.gate.report.log import NoticeLog
-from fencepost.gate.report.outcomes import Outcome, path_of
+from fencepost.gate.report.outcomes import UNJUDGED, Outcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots
@@ -83,9 +83,11 @@ class GatePlugin:
         list(self._run_in_pool(loaders, lambda: loading_progress(self._elapsed_s())))
 
         unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
-        items = list(unique_items.values())
-        let_keywords_match_paths(session.config.option.keyword, items)
+        items = [item for item in unique_items.values() if item.check.technique != UNJUDGED]
+        session.config.option.keyword = adapt_keywords(session.config.option.keyword, items)
         session.config.hook.pytest_collection_modifyitems(session=session, config=session.config, items=items)
+        # A file that cannot be loaded is never deselected.
+        items[:0] = [item for item in unique_items.values() if item.check.technique == UNJUDGED]
         session.items = list(items)
         session.testscollected = len(items)
         session.config.hook.pytest_collection_finish(session=session)
@@ -192,8 +194,7 @@ class GatePlugin:
         return time.monotonic() - self._started
 
     def _progress(self) -> Progress:
-        remaining = [item.check for item in self._pending.values()]
-        return gate_progress(self._outcomes, remaining, self._settings.jobs, self._elapsed_s())
+        return gate_progress(self._outcomes, len(self._pending), self._elapsed_s())
 
     def _record(self, item: CheckItem) -> None:
         item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)

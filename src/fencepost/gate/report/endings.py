@@ -90,7 +90,8 @@ def not_repeatable(result: Result, target: Target) -> ConfigError:
     remedy = f"; {MISSING_CLOSE_REMEDY}" if target.may_keep_connection else ""
     return ConfigError(
         "the same calls give different results without any fault, so Fencepost cannot infer a model"
-        f" (the code may be random, keep state in the handle, or have a bug): {difference or result.message}{remedy}",
+        " (the code may be random, keep state in the handle or in a module, or have a bug):"
+        f" {difference or result.message}{remedy}",
         result.reproducer,
     )
 

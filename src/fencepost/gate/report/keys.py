@@ -12,6 +12,8 @@ WORKER_KINDS = (
     Kind.JOB_LOST,
     Kind.JOB_DUPLICATED,
     Kind.JOB_DELAYED,
+    Kind.EARLY_RETRY,
+    Kind.STALE_WRITE,
     Kind.SLOW_SHUTDOWN,
     Kind.WORKER_STALLED,
     Kind.LEFTOVER_DATA,

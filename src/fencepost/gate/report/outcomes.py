@@ -47,11 +47,19 @@ class Outcome:
         return self.check.technique == UNJUDGED
 
     @property
-    def standalone_reproducer(self) -> list[str]:
-        """The reproducer of the finding, in a form that runs without Fencepost. Empty if there is none."""
+    def reproducer(self) -> list[str]:
+        """The reproducer of the finding, which imports its tools from Fencepost. Empty if there is none."""
         finding = self.result.finding
         # For changed results, ``Result.reproducer`` only lists the changes.
         if not finding or finding.diagnostic.kind is Kind.CHANGED_RESULT:
+            return []
+        return finding.self_checking or self.result.reproducer
+
+    @property
+    def standalone_reproducer(self) -> list[str]:
+        """The reproducer of the finding, in a form that runs without Fencepost. Empty if there is none."""
+        finding = self.result.finding
+        if not finding or not self.reproducer:
             return []
         return finding.script or standalone(self.result.reproducer)
 

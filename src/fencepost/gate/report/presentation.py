@@ -21,6 +21,8 @@ TRIGGER_NAMES = {
     Trigger.NONE: "no fault",
     Trigger.CONCURRENCY: "concurrent calls",
     Trigger.LOCK_TIMEOUT: "lock timeout",
+    Trigger.JOB_FAILURE: "failing job",
+    Trigger.BACKLOG: "backlog",
     Trigger.SLOW_JOB: "slow job",
     Trigger.MIXED_VERSIONS: "mixed versions",
     Trigger.CLOCK_CHANGE: "clock change",
@@ -90,7 +92,7 @@ def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = Fals
     if not finding:
         return styles.plain([*_error_with_details(outcome), *_rerun_lines(outcome)])
     lines = finding_lines(finding, level_of(outcome.result.status, strict=strict))
-    if verbose and (code := outcome.standalone_reproducer):
+    if verbose and (code := outcome.reproducer):
         lines += _reproducer_lines(finding, "", code)
     return styles.plain([*lines, *_rerun_lines(outcome), *_acceptance_lines(outcome)])
 

@@ -13,7 +13,7 @@ def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, Re
     """Return a file with a distinct name for each bug that has a reproducer. No file of the user's has that name."""
     files: dict[Group, ReproducerFile] = {}
     for group in groups:
-        code = group.best.standalone_reproducer
+        code = group.best.reproducer
         if not group.finding or not code:
             continue
         subject = group.best.path.stem.removeprefix("check_")

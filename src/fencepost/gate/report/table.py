@@ -4,11 +4,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.base.text import counted
-from fencepost.gate.engine.exploration import SHORT
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report.explored import describe_explored
 from fencepost.gate.report.outcomes import Outcome
-from fencepost.gate.results import Check, Status, Verdict
+from fencepost.gate.results import SHORT, Check, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
 
 STATUS_LABELS = {

@@ -29,6 +29,7 @@ _STATUS_STYLES = {
     Status.ERROR: styles.BAD,
     Status.FAILED: styles.BAD,
 }
+TIMED_OUT_NOTE = "note:    checks that ran out of time count as passed; the table says how far they got"
 _VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verdict.UNKNOWN: styles.CAUTION}
 
 
@@ -101,6 +102,8 @@ def _output_lines(run: Run) -> list[Text]:
 
 def _closing_lines(run: Run) -> list[Text]:
     lines = [Text(f"found:   {count_groups(run.groups)}")] if run.groups else []
+    if run.verdict is Verdict.VALID and any(row.timeouts for row in run.rows):
+        lines.append(Text(TIMED_OUT_NOTE, styles.CAUTION))
     lines.append(Text(f"seed:    {run.seed}"))
     lines.append(Text(f"report:  {relative_path(run.directory / page.FILE_NAME)}"))
     verdict = Text.assemble("verdict: ", (run.verdict.value, _VERDICT_STYLES[run.verdict]))

@@ -32,10 +32,12 @@ _STATUS_VALUES = {
 _NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
 
 # The value of "harm" ranks the findings about whole workers. It is 0 for a lost job, and for all other findings.
-_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "together"})
+_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "raised", "together"})
 _WORKER_RANKS = {
     Kind.JOB_DUPLICATED: 1,
+    Kind.STALE_WRITE: 1,
     Kind.JOB_DELAYED: 2,
+    Kind.EARLY_RETRY: 2,
     Kind.SLOW_SHUTDOWN: 2,
     Kind.PROCESS_EXIT: 2,
     Kind.WORKER_STALLED: 2,

@@ -91,6 +91,11 @@ class CallWriter:
         opening = as_expression(self.check_file.function("open"), [Expression(self.address)])
         return [f"{self.names.handle(client)} = {opening}"]
 
+    def failed_open(self, error: Raised, client: int, display: OutcomeDisplay) -> list[str]:
+        """Try to open the handle of a client, and print the exception."""
+        (opening,) = self.open(client)
+        return self._raising(opening, error, display.label("open", "raised"), display)
+
     def close(self, client: int = 0) -> list[str]:
         """Close the handle of a client. There are no lines if it cannot be closed."""
         handle = self.names.handle(client)

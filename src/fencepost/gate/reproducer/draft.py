@@ -20,6 +20,8 @@ class Draft:
     """Otherwise, the name of the file that it passes to ``open``."""
     server_instructions: tuple[str, ...] = ()
     """Lines of the docstring that say how to provide the server."""
+    normalizes: bool = False
+    """Whether the check has normalized the results, as it does for a file without a model."""
     has_fault: bool = False
     restores_files: bool = False
     """Whether the program starts from the files that a power loss has left."""

@@ -101,6 +101,12 @@ class Expectation:
         printed = [outcome for outcome in self.outcomes if isinstance(outcome, Printed)]
         return {outcome.label: outcome.generated for outcome in printed if outcome.generated}
 
+    @property
+    def mistakable_values(self) -> list[str]:
+        """The correct values that differ from the wrong one only in parts that change from run to run."""
+        printed = [outcome for outcome in self.outcomes if isinstance(outcome, Printed) and outcome.label == ACTUAL]
+        return [value for value in self.correct_values if any(_mask(value) == _mask(each.value) for each in printed)]
+
     def mismatch(self, outcomes: Sequence[Outcome], ending: Ending) -> str | None:
         """Describe the first way in which a run differs, or return None if it showed the bug."""
         errors = [outcome for outcome in outcomes if outcome.label == UNCAUGHT]

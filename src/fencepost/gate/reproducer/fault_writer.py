@@ -12,7 +12,7 @@ from fencepost.gate.reproducer.calls import CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.lines import awaits, define_function, finally_running
 from fencepost.gate.violations.timeline import FaultEvent
-from fencepost.model.base import WAIT, Call, Ticket
+from fencepost.model.base import WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.turns import begin_call
 
@@ -34,6 +34,7 @@ class FaultWriter:
 
     ``is_wrong`` says that the outcome of the operation is the wrong one. ``remarks`` are the comments with which the
     technique described the fault. ``in_child_processes`` says that the calls cannot assign the program's variables.
+    With ``shows_failed_open``, an ``open`` that the fault has made fail takes the place of the call.
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class FaultWriter:
         is_wrong: bool,
         remarks: Sequence[str],
         in_child_processes: bool,
+        shows_failed_open: bool = False,
     ) -> None:
         self.calls = calls
         self._sequel = sequel
@@ -69,7 +71,12 @@ class FaultWriter:
         display = OutcomeDisplay(
             prints=True, actor="A" if event.rivals else "", is_wrong=is_wrong, any_error=not (is_wrong or event.rivals)
         )
-        self.call_lines = self._call(event.operation, display)
+        error = _error_of_open(event.operation) if shows_failed_open else None
+        self.has_failed_to_open = error is not None
+        if error is None:
+            self.call_lines = self._call(event.operation, display)
+        else:
+            self.call_lines = calls.failed_open(error, event.operation.client, display)
         """The call that suffers the fault, which prints its outcome if it had one."""
         self._calls_by_client[event.operation.client].append(self.call_lines)
         self.sleep_s = sum(each.call.arguments[0] for each in event.operations if each.call.function == WAIT)
@@ -192,6 +199,11 @@ class FaultWriter:
         if not self.calls.check_file.defines("forked"):
             return []
         return self.calls.call(Call("forked"), INDETERMINATE, 0, OutcomeDisplay())
+
+
+def _error_of_open(operation: Operation) -> Raised | None:
+    has_stopped = operation.trace is not None and operation.trace.stopped_in_open
+    return operation.result if has_stopped and isinstance(operation.result, Raised) else None
 
 
 def with_own_handle(calls: CallWriter, lines: Sequence[str], client: int) -> list[str]:

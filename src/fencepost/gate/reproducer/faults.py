@@ -27,6 +27,7 @@ from fencepost.program.forks import (
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.shared_connections import forks_share_connection
 from fencepost.program.signals import interrupted
+from fencepost.program.sqlite import during_write
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
 from fencepost.program.turns import CALL, TURN_TIMEOUT_S, in_turns
@@ -166,6 +167,24 @@ class WriteLockHeld:
             *writer.define_call(opening),
             *writer.comment(f"Run the call. Just {_before(self.statement)}, {writer.calls.dialect.write_lock}."),
             *writer.invoke_in_current_loop(tool, self.statement, f"address={writer.calls.address}", prelude=opening),
+        ]
+
+
+@dataclass(frozen=True)
+class BriefWriteLock:
+    """Another connection takes a write lock before a statement of SQLite, and soon releases it."""
+
+    statement: int
+    creates_storage: bool
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        handles = [] if self.creates_storage else writer.no_handles()
+        opening = [] if writer.has_failed_to_open else writer.calls.open()
+        return [
+            *handles,
+            *writer.define_call(opening),
+            *writer.comment(f"Run the call. Just {_before(self.statement)}, another connection starts a short write."),
+            *writer.invoke_in_current_loop(during_write, self.statement, writer.calls.address, prelude=opening),
         ]
 
 

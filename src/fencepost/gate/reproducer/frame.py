@@ -131,6 +131,7 @@ class Frame:
             url=self.dialect.url,
             file_name="" if self.dialect.url else self.file_name,
             server_instructions=self.dialect.server_instructions,
+            normalizes=self.target.is_inferred,
             has_fault=any(isinstance(step, FaultEvent) for step in steps),
             depends_on_timing=depends_on_timing,
             sleep_s=sleep_s(steps),

@@ -7,7 +7,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.expectation import ACTUAL, Ending
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool
-from fencepost.gate.reproducer.faults import IN_CHILD_PROCESSES, TaskCancelled
+from fencepost.gate.reproducer.faults import IN_CHILD_PROCESSES, BriefWriteLock, TaskCancelled
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.inliner import Expression, synchronous_call
 from fencepost.gate.reproducer.lines import awaits, finally_running
@@ -176,6 +176,7 @@ class StepWriter:
             is_wrong=is_wrong,
             remarks=remarks,
             in_child_processes=in_children,
+            shows_failed_open=isinstance(event.fault, BriefWriteLock),
         )
         lines = event.fault.render(writer)
         self.tools += writer.tools

@@ -16,6 +16,7 @@ from fencepost.gate.violations.problems import (
     ProcessExited,
     ResourceLeaked,
     SharedConnection,
+    TimeoutIgnored,
     UnreadableState,
     WrongEffects,
     WrongResult,
@@ -107,6 +108,8 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return WrongCall(" or ".join(texts) or "another result", texts)
         case NotLinearizable():
             return WrongCalls()
+        case TimeoutIgnored():
+            return WrongCall("no exception, since the other write is short")
         case WrongState(path=path, expected=values) if has_observe and violation.observation:
             expected = " or ".join(values)
             if path:

@@ -2,11 +2,12 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
 
 from fencepost.program.turns import END
 from fencepost.schedules.executions import Action, Execution, Wait
+from fencepost.storage.guard.addresses import ServerKind
 
 
 @dataclass(frozen=True)
@@ -25,12 +26,12 @@ class Turn:
         return self.point.rpartition(" ")[0]
 
 
-def turns_of(execution: Execution) -> tuple[Turn, ...]:
-    """Return the turns that repeat an execution.
+def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Turn, ...]:
+    """Return the turns that repeat an execution on a storage in this kind of server, or in files.
 
     A reproducer can pause an actor only at a mark. So a switch before an unmarked step moves to the next mark.
     """
-    actions = execution.actions
+    actions = _as_sent(execution.actions) if server is ServerKind.REDIS else execution.actions
     turns = []
     for actor, group in groupby(range(len(actions)), key=lambda index: actions[index].actor):
         *_, last = group
@@ -42,6 +43,19 @@ def turns_of(execution: Execution) -> tuple[Turn, ...]:
         else:
             turns.append(Turn(actor, END, waits=waits))
     return tuple(turns)
+
+
+def _as_sent(actions: Sequence[Action]) -> list[Action]:
+    """Leave out the attempts at a blocking command, which the check holds back. The server sees only the last one."""
+    sent = []
+    held_marks: dict[int, list[str]] = {}
+    for action in actions:
+        marks = [*held_marks.pop(action.actor, []), *action.marks]
+        if action.wait is Wait.FOR_LOCK:
+            held_marks[action.actor] = marks
+        else:
+            sent.append(replace(action, marks=marks))
+    return sent
 
 
 def _pauses(actions: Sequence[Action], actor: int) -> Iterator[tuple[int, str, Action]]:

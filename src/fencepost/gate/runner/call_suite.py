@@ -2,6 +2,7 @@
 
 import gc
 import importlib
+import json
 import math
 import time
 from collections.abc import Callable
@@ -12,6 +13,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post, post_internal_error
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.engine.once_per_process import variables_to_restore
 from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.inference.baseline import Baseline
 from fencepost.gate.inference.inferred import InferredModel
@@ -29,6 +31,7 @@ from fencepost.gate.runner.suite import Suite, reporting_failed
 from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import RunSettings
+from fencepost.gate.target.module_state import Variable
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile
 from fencepost.gate.techniques.replay import Replay, repeat_baseline
@@ -36,6 +39,7 @@ from fencepost.gate.techniques.replay import Replay, repeat_baseline
 SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
+PROBE_PATIENCE_S = 5  # arbitrary calls in a row may wait for each other
 MAX_HINTS = 5  # each hint costs a replay
 
 CheckFunction = Callable[[CheckContext], None]
@@ -94,6 +98,7 @@ class CallSuite(Suite):
             raise ConfigError(f"cannot import {path}: {imported.message}")
 
         if self._target.traits.may_have_mistakes:
+            self._find_module_state()
             opened = self._run(_open_and_close, Profile(), Check("open", part="")).result
             if opened.status is Status.ERROR:
                 raise ConfigError(opened.message, opened.reproducer)
@@ -112,6 +117,12 @@ class CallSuite(Suite):
                 raise ConfigError(repeated.message, repeated.reproducer)
             for warning in unobserved_data_warnings(self._target, self._target.model):
                 post(Topic.UNCHECKED, warning)
+
+    def _find_module_state(self) -> None:
+        """Do this before the baseline starts. If it fails, the next steps will say why."""
+        check = Check("module state", part="", patience_s=PROBE_PATIENCE_S)
+        output = self._run(_list_module_state, Profile(needs_exploration=False), check).result.output
+        self._target.module_state.selected = [Variable(*json.loads(line)) for line in output]
 
     def _use_lock_model_if_needed(self, baseline: Baseline) -> None:
         if lock := find_lock(self._target, baseline):
@@ -231,6 +242,10 @@ class CallSuite(Suite):
 def _open_and_close(context: CheckContext) -> None:
     with context.session:
         pass
+
+
+def _list_module_state(context: CheckContext) -> None:
+    context.output += map(json.dumps, variables_to_restore(context.session))
 
 
 def _limits(check: Check, profile: Profile, *, must_finish: bool) -> Limits:

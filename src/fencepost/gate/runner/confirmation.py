@@ -17,6 +17,7 @@ from fencepost.gate.report.endings import describe_error
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
+from fencepost.gate.reproducer.self_check import with_self_check
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import CheckReport
@@ -32,6 +33,7 @@ MAX_SLEEP_S = 10  # a reproducer that sleeps longer, such as until a lease expir
 RUN_TIMEOUT_S = 30  # enough for slow imports, and for a few calls that wait for a lock until their driver gives up
 SETUP_TIMEOUT_S = 30  # for formatting, and for starting a server
 POLL_S = 0.1
+NOT_REPEATABLE = '"""These calls have given another result before. That need not be a bug."""'
 
 
 @dataclass(frozen=True)
@@ -41,6 +43,8 @@ class _Verdict:
     code: Sequence[str]
     reproduction: Reproduction
     detail: str = ""
+    self_checking: Sequence[str] = ()
+    """As in ``Finding``."""
 
 
 class Confirmer:
@@ -67,14 +71,18 @@ class Confirmer:
             self._verdicts[draft] = self._supervise(draft, check)
         verdict = self._verdicts[draft]
         if result.finding:
-            result = replace(result, finding=replace(result.finding, python_path=self._relative_python_path(draft)))
+            self_checking = self._with_docstring(verdict.self_checking, draft, result)
+            finding = replace(
+                result.finding, python_path=self._relative_python_path(draft), self_checking=self_checking
+            )
+            result = replace(result, finding=finding)
         return _with_verdict(result, replace(verdict, code=self._with_docstring(verdict.code, draft, result)))
 
     def text_of(self, report: CheckReport) -> list[str]:
-        """Return the reproducer without running it. This imports Black, so call it only if no check will follow."""
+        """Return the calls whose results vary. This imports Black, so call it only if no check will follow."""
         if report.draft is None:
             return report.result.reproducer
-        return self._with_docstring(formatted(report.draft.lines), report.draft, report.result)
+        return [NOT_REPEATABLE, "", *formatted(report.draft.lines)]
 
     def _with_docstring(self, code: Sequence[str], draft: Draft, result: Result) -> list[str]:
         if all(line.startswith("#") for line in code):  # it only describes the finding
@@ -126,8 +134,11 @@ class _ConfirmationJob(Job[_Verdict]):
     """How long a call must take to count as a hang."""
 
     def run(self, workspace: Workspace) -> _Verdict:
+        code = printable_lines(formatted(self.draft.lines))  # the user gets it without passwords, so run it that way
+        return replace(self._confirm(code, workspace), self_checking=formatted(with_self_check(code, self.draft)))
+
+    def _confirm(self, code: Sequence[str], workspace: Workspace) -> _Verdict:
         draft = self.draft
-        code = printable_lines(formatted(draft.lines))  # the user gets it without passwords, so run it that way
         if draft.expectation is None:
             return _Verdict(code, Reproduction.NOT_RUN, draft.obstacle)
         if draft.sleep_s > MAX_SLEEP_S:
@@ -164,7 +175,7 @@ class _ConfirmationJob(Job[_Verdict]):
             log=str(log),
             labels=[outcome.label for outcome in expectation.outcomes],
             generated=expectation.generated_by_label,
-            normalizes=self.target.is_inferred,
+            normalizes=self.draft.normalizes,
             storage_url=url,
             owns_server=isinstance(storage, ServerStorage) and storage.is_ours,
         )

@@ -12,7 +12,7 @@ import runpy
 import signal
 import sys
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, NoReturn, Self
@@ -47,9 +47,9 @@ class RecorderSettings:
     """For some labels, the places in their values that the check ignored."""
     normalizes: bool
     """Whether the check normalized its results, as it does for a file without a model."""
-    storage_url: str
+    storage_url: str = ""
     """Empty for files."""
-    owns_server: bool
+    owns_server: bool = False
 
     @property
     def environment(self) -> dict[str, str]:
@@ -93,13 +93,19 @@ class Recorder:
 
     def print(self, *values: object, **options: Any) -> None:
         """Replaces the builtin ``print``."""
+        if not self.record_printed(values):
+            _real_print(*values, **options)
+
+    def record_printed(self, values: Sequence[object]) -> bool:
+        """Record the arguments of ``print`` if they are an outcome, and return whether they are."""
         match values:
             case [str(text)] if text.startswith(EXPECTED):
                 self._record(Printed(EXPECTED))
             case [str(label), *rest] if label in self._recording.labels:
                 self._record(self._outcome(label, rest))
             case _:
-                _real_print(*values, **options)
+                return False
+        return True
 
     def record_uncaught(self, error: BaseException | None) -> None:
         if error is not None:
@@ -145,12 +151,17 @@ def install() -> Recorder:
         _confine_to_borrowed_database(ServerURL.parse(recording.storage_url))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the runner ignores it, and a new process inherits that
     builtins.print = recorder.print
-    sys.excepthook = lambda _type, error, _traceback: recorder.record_uncaught(error)
-    threading.excepthook = lambda arguments: recorder.record_uncaught(arguments.exc_value)
+    on_uncaught_error(recorder.record_uncaught)
     # A reproducer for two versions of a library starts further interpreters, which need all this as well.
     startup = "import fencepost.gate.runner.recorder as _recorder; _recorder.install(); repr = _recorder.Repr"
     versions.INTERPRETER_LOOP = f"{startup}\n{versions.INTERPRETER_LOOP}"
     return recorder
+
+
+def on_uncaught_error(action: Callable[[BaseException | None], None]) -> None:
+    """Pass each exception that ends a thread to this function."""
+    sys.excepthook = lambda _type, error, _traceback: action(error)
+    threading.excepthook = lambda arguments: action(arguments.exc_value)
 
 
 def _confine_to_borrowed_database(url: ServerURL) -> None:
@@ -170,6 +181,11 @@ def main(program: str) -> NoReturn:
         os._exit(0)
     except BaseException as error:  # noqa: BLE001 - it is an outcome
         recorder.record_uncaught(error)
+    finish(recorder)
+
+
+def finish(recorder: Recorder) -> NoReturn:
+    """Record that the program has reached its end, once its threads have, and exit."""
     for thread in threading.enumerate():
         if thread is not threading.current_thread() and not thread.daemon and not _is_pool_thread(thread):
             thread.join(LEFTOVER_THREAD_S)

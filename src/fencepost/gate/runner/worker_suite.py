@@ -21,27 +21,34 @@ from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
 from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.gate.stats import Stat, Stats
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import checks, messages
+from fencepost.gate.workers.backlog import check_backlog
 from fencepost.gate.workers.baseline import Baseline, observe_baseline
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
-from fencepost.gate.workers.events import TOGETHER, WorkerEvent
+from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.retries import Retries, observe_retries
+from fencepost.gate.workers.run import FEW_JOBS
 from fencepost.gate.workers.script import Reproducer, write_reproducer
 from fencepost.gate.workers.slow import check_slow
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.gate.workers.verdict import check_event, check_together, concurrent_jobs
+from fencepost.gate.workers.verdict import check_together, concurrent_jobs
 
 OutcomeT = TypeVar("OutcomeT")
 
 MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real workers take seconds to start
 
-TOGETHER_PART = "1"
-"""The name of the only part of the technique ``TOGETHER``."""
-
 INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
 CONCURRENT_JOBS_RUN = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
 SLOW_JOB_SECONDS = Stat("seconds of a slow job", plural="seconds in one job")
+FAILED_ATTEMPTS = Stat("failed attempts", singular="failed attempt")
+JOBS_NOT_RETRIED = Stat(
+    "jobs not retried",
+    plural="jobs given up",
+    is_trial=False,
+    explanation="the worker does not retry a job that raises ConnectionError, so no retry was checked",
+)
 
 
 @dataclass(frozen=True)
@@ -73,6 +80,14 @@ class _Failure:
     stats: Stats
 
 
+def _outcome(evidence: Evidence | None, stats: Stats) -> Result | _Failure:
+    return Result(Status.PASSED, stats=stats) if evidence is None else _Failure(diagnose(evidence), evidence, stats)
+
+
+def _run_trial(trial: checks.Trial, scratch: Path) -> Result | _Failure:
+    return _outcome(trial(scratch), Stats())
+
+
 class WorkerSuite(Suite):
     """Runs the worker once without faults to find its failpoints, and then offers checks at those failpoints."""
 
@@ -80,15 +95,18 @@ class WorkerSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
+        self._retries: Retries | Result | None = None  # learning them takes seconds, so that waits for the first need
         self._confirmations_by_bug: dict[tuple[Kind, Trigger], Confirmation] = {}
 
     def describe(self) -> Ready:
-        parts = {event.value: self._baseline.parts(event) for event in WorkerEvent} | {TOGETHER: [TOGETHER_PART]}
+        parts = checks.parts_by_technique(self._baseline)
         ranks = {}
         for technique, names in parts.items():
             for turn, part in enumerate(names):
                 # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
-                ranks[Check(technique, part)] = (turn, technique != WorkerEvent.STOPPED)
+                check = Check(technique, part)
+                takes_long = technique == WorkerEvent.SLOW or checks.has_failing_job(check)
+                ranks[check] = (takes_long, turn, technique != WorkerEvent.STOPPED)
         return Ready(
             checks=sorted(ranks, key=ranks.__getitem__),
             extra_checks=[Check(event.value, part) for event in WorkerEvent for part in self._baseline.all_parts()],
@@ -97,7 +115,7 @@ class WorkerSuite(Suite):
 
     def run(self, check: Check) -> Result:
         started = time.monotonic()
-        outcome = self._supervise(partial(self._check, check), check)
+        outcome = self._check(check)
         result = self._result_of(outcome, check) if isinstance(outcome, _Failure) else outcome
         return replace(result, seconds=time.monotonic() - started)
 
@@ -112,33 +130,75 @@ class WorkerSuite(Suite):
             return second
         raise ConfigError(first.message)
 
-    def _check(self, check: Check, scratch: Path) -> Result | _Failure:
+    def _check(self, check: Check) -> Result | _Failure:
         duplicate = self._baseline.duplicate
         if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
-            return _Failure(diagnose(duplicate), duplicate, Stats())
+            return self._run_trials(check, [lambda _scratch: duplicate], Stats())
+        if checks.has_failing_job(check):
+            return self._check_failing_job(check)
         if check.technique == TOGETHER:
-            evidence = check_together(self._target, self._baseline, scratch)
-            stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(concurrent_jobs(self._baseline))})
-        elif check.technique == WorkerEvent.SLOW:
-            evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
-            stats = Stats({SLOW_JOB_SECONDS: math.ceil(held_s)})
+            return self._supervise(partial(self._check_together, check), check)
+        if check.technique == WorkerEvent.SLOW:
+            return self._supervise(partial(self._check_slow, check), check)
+        trials = checks.trials_at_failpoint(self._target, self._baseline, WorkerEvent(check.technique), check.part)
+        return self._run_trials(check, trials, Stats({INJECTED_FAULTS: 1}))
+
+    def _check_together(self, check: Check, scratch: Path) -> Result | _Failure:
+        if check.part == checks.BACKLOG:
+            evidence = check_backlog(self._target, self._baseline, scratch)
+            jobs = FEW_JOBS
         else:
-            evidence = check_event(self._target, self._baseline, scratch, WorkerEvent(check.technique), check.part)
-            stats = Stats({INJECTED_FAULTS: 1})
-        if evidence is None:
-            return Result(Status.PASSED, stats=stats)
-        return _Failure(diagnose(evidence), evidence, stats)
+            evidence = check_together(self._target, self._baseline, scratch)
+            jobs = tuple(concurrent_jobs(self._baseline))
+        return _outcome(evidence, Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(jobs)}))
+
+    def _check_slow(self, check: Check, scratch: Path) -> Result | _Failure:
+        evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
+        return _outcome(evidence, Stats({SLOW_JOB_SECONDS: math.ceil(held_s)}))
+
+    def _check_failing_job(self, check: Check) -> Result | _Failure:
+        if self._retries is None:
+            self._retries = self._supervise(partial(observe_retries, self._target, self._baseline), check)
+        retries = self._retries
+        if isinstance(retries, Result):
+            return retries
+        if check.part == checks.EVERY_ATTEMPT:
+            stats = Stats({FAILED_ATTEMPTS: retries.attempts})
+            if retries.attempts == 1:
+                stats[JOBS_NOT_RETRIED] = 1
+        else:
+            stats = Stats({FAILED_ATTEMPTS if check.technique == RAISED else INJECTED_FAULTS: 1})
+        trials = checks.trials_with_failing_job(self._target, self._baseline, retries, check)
+        return self._run_trials(check, trials, stats)
+
+    def _run_trials(self, check: Check, trials: list[checks.Trial], stats_of_each: Stats) -> Result | _Failure:
+        """Run the trials up to the first failure, each with a time limit of its own. Return the worst outcome."""
+        stats = Stats()
+        warning: _Failure | None = None
+        undecided: Result | None = None
+        for trial in trials:
+            outcome = self._supervise(partial(_run_trial, trial), check)
+            if isinstance(outcome, Result) and outcome.status is not Status.PASSED:
+                if outcome.status is not Status.SKIPPED:
+                    return outcome
+                undecided = outcome
+                continue
+            stats.update(stats_of_each)
+            if isinstance(outcome, _Failure):
+                if not outcome.evidence.is_warning:
+                    return replace(outcome, stats=stats)
+                warning = warning or outcome
+        return replace(warning or undecided or Result(Status.PASSED), stats=stats)
 
     def _result_of(self, failure: _Failure, check: Check) -> Result:
         diagnostic = failure.diagnostic
         is_warning = failure.evidence.is_warning
-        advice = messages.NO_LEFTOVERS if diagnostic.kind is Kind.LEFTOVER_DATA else messages.NO_NEEDLESS_DUPLICATES
         lines, script, confirmation = self._reproduce(failure, check)
         finding = Finding(
             diagnostic=diagnostic,
             reproduction=confirmation.reproduction,
             reproduction_detail=confirmation.detail,
-            clauses=citations([advice]) if is_warning else [],
+            clauses=citations([messages.ADVICE[diagnostic.kind]]) if is_warning else [],
             script=script,
         )
         status = Status.WARNING if is_warning else Status.FAILED

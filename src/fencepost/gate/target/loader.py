@@ -1,5 +1,6 @@
 """Imports a check file, validates it, and builds its ``Target``."""
 
+import sys
 from types import ModuleType
 
 from fencepost.base.declarations import busy_results
@@ -46,6 +47,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     name = source.path.stem
     # A check file called diskcache.py must not shadow the package that it imports, so add a suffix to its name.
     # The suffix must not change: it is part of the ``repr`` of the file's classes, which a saved baseline may contain.
+    known_modules = set(sys.modules)
     module = import_check_file(source, f"{name} as a system")
     environment.hide_other_servers()  # again, because the import may have loaded a .env file
     reader = OptionReader(module)
@@ -74,6 +76,8 @@ def load_target(source: Source, environment: Environment) -> Target:
     if isinstance(model, LeaseQueue):
         _warn_of_unknown_choices(model, location_of(module, "MODEL"))
     _validate(target, source.path.name)
+    imported = {name: each for name, each in list(sys.modules.items()) if name not in known_modules}
+    target.module_state.save(imported | {module.__name__: module})
     return target
 
 

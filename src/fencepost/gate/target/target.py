@@ -10,6 +10,7 @@ from fencepost.gate.target.direct_state import DirectState
 from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.frameworks import uses_web_framework
 from fencepost.gate.target.functions import CheckFunction, CloseStyle, function_of
+from fencepost.gate.target.module_state import ModuleState
 from fencepost.gate.target.options import Options
 from fencepost.gate.target.setup import CompletedSetup
 from fencepost.gate.violations.violation import Clause
@@ -56,6 +57,7 @@ class Target:
     """What the check file lists in ``EFFECTS``, if anything."""
     setup: CompletedSetup | None = None
     """Present once the function with ``@fencepost.setup`` has run."""
+    module_state: ModuleState = field(default_factory=ModuleState)
     close_style: CloseStyle = CloseStyle.PLAIN
     """How the last handle was closed, for the reproducer of a file without a ``close`` function."""
 

@@ -2,6 +2,8 @@
 
 The call must either succeed or fail with a lock error. Afterwards, both clients must be able to continue.
 The storage decides what a lock is: Redis has none, so there a write lock means that its memory is full.
+
+One more part looks for the lock errors that no timeout prevents; see ``timeouts``.
 """
 
 import contextlib
@@ -22,6 +24,7 @@ from fencepost.gate.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import ScenarioTechnique
+from fencepost.gate.techniques.timeouts import TIMEOUTS, check_timeouts, may_ignore_timeouts
 from fencepost.gate.violations.timeline import Fault, FaultEvent, Remark
 from fencepost.model.explore import Scenario
 from fencepost.storage.base import LockUnavailable, NothingToLock
@@ -58,10 +61,13 @@ class Blocked(ScenarioTechnique):
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
-        return operation_parts(target)
+        return [*operation_parts(target), *([TIMEOUTS] if may_ignore_timeouts(target) else [])]
 
     def run(self, context: CheckContext) -> None:
         with context.session:
+            if context.part == TIMEOUTS:
+                check_timeouts(context)
+                return
             for scenario in context.scenarios(MAX_SCENARIOS):
                 self.run_scenario(context, scenario)
             if not context.stats.tried_anything:  # say so if that is because the storage has nothing to lock

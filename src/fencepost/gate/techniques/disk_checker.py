@@ -18,7 +18,8 @@ from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Snapshot
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.techniques.outages import Outage, RecordedRun
+from fencepost.gate.techniques.disk.subsets import IndependentSubsets
+from fencepost.gate.techniques.outages import CrashPoint, Outage, RecordedRun
 from fencepost.gate.violations.problems import AfterPowerLoss, CorruptDatabase, Problem, UnreadableState
 from fencepost.gate.violations.timeline import PowerRestored, TimelineStep
 from fencepost.gate.violations.violation import Violation
@@ -79,17 +80,24 @@ class DiskChecker:
         self._model = session.target.model
         self._run = run
         self._states = self._states_by_count()
+        self._subsets = IndependentSubsets(self._model, run.operations)
         self._integrity = IntegrityChecker()
         self._allowed: dict[tuple[float, int], list[Any]] = {}
         self._observations: dict[tuple[int, int, Probes], object] = {}
         self._correct_after_wait: set[tuple[int, int, Probes]] = set()
         self._probes = [self._choose_probes(returned) for returned in range(len(run.operations) + 1)]
 
-    def possible_counts(self, outage: Outage) -> list[float]:
-        """Return each number of calls that explains a disk, in ascending order. There are several if states recur."""
+    def possible_counts(self, outage: Outage, required: float) -> list[float]:
+        """Return each number of calls that explains a disk, in ascending order. There are several if states recur.
+
+        If a change to a directory is lost, and no count reaches ``required``, the disk may also hold later calls that
+        are independent of those that it lacks.
+        """
         observation = self._observe(outage)
         counts = [count for count in self._states if count <= outage.point.started]
         matches = [count for count in counts if observation in self._allowed_after(count, outage.point.returned)]
+        if outage.loses_names and max(matches, default=-1) < required:
+            matches = sorted({*matches, *self._counts_in_another_order(observation, outage.point)})
         return matches if matches and self._is_correct_after_wait(outage) else []
 
     def violation(self, failure: Failure, *, is_hidden_by_ext4: bool = False) -> Violation:
@@ -134,6 +142,14 @@ class DiskChecker:
                 states = states | final_states(self._model, [operation], states)
         return states
 
+    def _counts_in_another_order(self, observation: object, point: CrashPoint) -> list[int]:
+        probes = self._probes[point.returned]
+        return [
+            subset.prefix
+            for subset in self._subsets.after(point.started)
+            if any(observation in self._session.observer.allowed_in(state, probes) for state in subset.states)
+        ]
+
     def _choose_probes(self, returned: int) -> Probes:
         """Probe with what the calls have returned, even on a disk that has lost these calls."""
         states = self._states[returned]
@@ -173,7 +189,7 @@ class DiskChecker:
     def _is_correct_after_wait(self, outage: Outage) -> bool:
         key = self._key(outage)
         if ends_with_wait(self._session.target) and key not in self._correct_after_wait:
-            if self._find_violation(outage, self._timeline(outage), required=0):
+            if self._find_violation(outage, self._timeline(outage), required=0, in_any_order=True):
                 return False
             self._correct_after_wait.add(key)
         return True
@@ -211,10 +227,14 @@ class DiskChecker:
             return violation
         raise Unsupported("the code returns different results each time that it opens the same files")
 
-    def _find_violation(self, outage: Outage, steps: list[TimelineStep], required: float) -> Violation | None:
+    def _find_violation(
+        self, outage: Outage, steps: list[TimelineStep], required: float, *, in_any_order: bool = False
+    ) -> Violation | None:
         trial = self._start_trial(outage, steps)
         counts = [count for count in self._states if required <= count <= outage.point.started]
         trial.states = {state for count in counts for state in self._states_after(count, outage.point.returned)}
+        if in_any_order and outage.loses_names:
+            trial.states.update(*(subset.states for subset in self._subsets.after(outage.point.started)))
         try:
             if self._session.target.observer:
                 self._session.clients.open()  # ``observe`` does not run the recovery

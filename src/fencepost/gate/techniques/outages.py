@@ -11,7 +11,7 @@ from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.techniques.disk.events import AllSynced, CallReturned, DiskTrace, Sync
-from fencepost.gate.techniques.disk.losses import describe_loss, loses_only_names
+from fencepost.gate.techniques.disk.losses import describe_loss, loses_names, loses_only_names
 from fencepost.gate.techniques.disk.recorder import record
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
 from fencepost.gate.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
@@ -162,6 +162,7 @@ class Outage:
     content_hash: int
     loss: str
     """What was written but is missing, in words."""
+    loses_names: bool
     loses_only_names: bool
 
 
@@ -174,7 +175,9 @@ def outages_at(point: CrashPoint, disk: SimulatedDisk, states: Iterable[Cutoffs]
         if content_hash not in seen:
             seen.add(content_hash)
             loss = describe_loss(disk, cutoffs, files)
-            yield Outage(point, files, content_hash, loss, loses_only_names(disk, cutoffs, files))
+            yield Outage(
+                point, files, content_hash, loss, loses_names(disk, cutoffs), loses_only_names(disk, cutoffs, files)
+            )
 
 
 def _content_hash(files: DirectorySnapshot) -> int:

@@ -3,8 +3,9 @@
 SIGKILL cannot show this, because the kernel still writes what a dead process has left in the page cache. So the calls
 are made once under strace, which records what they write and sync, and in which order. A simulation then derives the
 *disks* that a power loss could leave: the possible contents of the storage directory. The target opens each disk. Every
-call must be there completely or not at all, and a call that was once on all possible disks must stay there. A target
-that guarantees durability must not lose any call that returned.
+call must be there completely or not at all, and a call that was once on all possible disks must stay there. A call
+may survive an earlier one only if the two are independent. A target that guarantees durability must not lose any call
+that returned.
 """
 
 import contextlib
@@ -130,7 +131,7 @@ class _Search:
             for outage in self._outages(point, disk):
                 if self._worst_loss and self._context.deadline.has_expired:
                     return None  # report that loss, before the timeout turns it into a pass
-                counts = self._checker.possible_counts(outage)
+                counts = self._checker.possible_counts(outage, required=on_disk)
                 allowed = [count for count in counts if count >= on_disk]
                 self._count(outage, is_broken=not allowed)
                 if not allowed and self._guarantee is not PowerCut.NOTHING:

@@ -17,8 +17,8 @@ from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.exploration import SHORT
 from fencepost.gate.engine.fork import Fork
+from fencepost.gate.results import SHORT
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.atomicity import (

@@ -138,6 +138,14 @@ class Deadlock:
 
 
 @dataclass(frozen=True)
+class TimeoutIgnored:
+    """A call raised a lock error without having waited, although its connection has a timeout."""
+
+    operation: Operation
+    statement: str
+
+
+@dataclass(frozen=True)
 class ResourceLeaked:
     """Something is still running after all handles have been closed."""
 
@@ -222,6 +230,7 @@ Problem = (
     | ProcessExited
     | CallHangs
     | Deadlock
+    | TimeoutIgnored
     | ResourceLeaked
     | ForkBlocked
     | SharedConnection

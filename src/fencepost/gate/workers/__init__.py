@@ -2,8 +2,11 @@
 
 ``target`` and ``config`` describe the worker of a check file. ``baseline`` runs the worker without any fault, to learn
 its failpoints. ``verdict`` then injects a fault, such as a kill, at one failpoint, and compares how often each job
-completes with the ``PROMISE`` of the check file. ``stalls`` and ``slow`` add the checks that need much time to
-pass, which ``time_warp`` skips. ``diagnosis`` explains a violation from the ``history`` of the run.
+completes with the ``PROMISE`` of the check file. ``stalls``, ``slow`` and ``backlog`` add the checks that need
+much time to pass, which ``time_warp`` skips. ``retries`` learns what the worker does with a job that raises, and
+``failed_jobs`` checks that. ``checks`` says which runs make up each check.
+
+``diagnosis`` explains a violation from the ``history`` of the run.
 
 Each worker process starts in ``bootstrap``. ``script`` writes standalone reproducers, and the code that they share
 with the checks is in ``fencepost.program``.

@@ -1,6 +1,7 @@
 """Runs a worker without any fault, to learn its failpoints, its pace, and how it stores an unfinished job."""
 
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun,
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.program.statement_labels import is_subscription
-from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
+from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind, start_label
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
 LONG_JOBS_BUDGET_S = 15  # and in real time
@@ -23,6 +24,7 @@ ACKNOWLEDGMENT_BUDGET_S = 3  # the real time in which to look for an acknowledgm
 # A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
+MAX_FETCHES = 5
 
 UNSEEN_STORAGE = "its storage"
 """The part that stands for all statements of a worker whose driver is not intercepted. Its checks are skipped."""
@@ -39,6 +41,19 @@ class Failpoint:
     """The events that are worth trying here by default."""
     precedes_jobs: bool
     """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
+    is_fetch: bool = False
+    """Whether it follows a read by which the worker looks for its first job. Such a read can go stale."""
+
+
+class Code(NamedTuple):
+    """Identifies the lines that send a statement, in any run."""
+
+    label: str
+    stack_id: int
+
+    @classmethod
+    def of(cls, report: FailpointReport) -> "Code":
+        return cls(report.label, report.stack_id)
 
 
 @dataclass(frozen=True)
@@ -48,8 +63,22 @@ class Baseline:
     failpoints: tuple[Failpoint, ...]
     """The failpoints, in the order in which to check them."""
     traits: WorkerTraits
+    first_job: str
+    """The job that the worker starts first."""
+    code: frozenset[Code]
+    """The code that runs when nothing goes wrong."""
     duplicate: Evidence | None = None
     """The evidence for a job that has completed more than once."""
+
+    @property
+    def first_start(self) -> str:
+        """The name of the failpoint at the start of ``first_job``."""
+        return f"{start_label(self.first_job)} #1"
+
+    @property
+    def fetches(self) -> list[str]:
+        """The names of the failpoints at which a read may go stale."""
+        return [failpoint.name for failpoint in self.failpoints if failpoint.is_fetch]
 
     @property
     def sees_storage(self) -> bool:
@@ -104,8 +133,10 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
         pending_words = recorder.words_of_jobs() - words_in(target.rows())
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
-    failpoints = sorted(recorder.failpoints, key=lambda failpoint: failpoint.precedes_jobs)
-    return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)), duplicate)
+    failpoints = sorted(recorder.failpoints_with_fetches(), key=recorder.is_startup)
+    traits = WorkerTraits(import_sets_up, usual_s, frozenset(pending_words))
+    first_job = next(iter(deployment.starts))
+    return Baseline(tuple(failpoints), traits, first_job, frozenset(recorder.code), duplicate)
 
 
 def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
@@ -136,6 +167,10 @@ def _wait_for_rest_of_job(run: WorkerRun, recorder: "_Recorder") -> float:
     return run.clock.poll() - started + QUIET_S if is_acknowledged else 0  # otherwise, the worker was only idle
 
 
+def _may_read(label: str) -> bool:
+    return not label.upper().startswith(("BEGIN", "CREATE", "PRAGMA"))
+
+
 class _StorageState(NamedTuple):
     first_seen_at: float  # on the warped clock, which is what ``time.monotonic`` returns in a worker
     rows: Rows
@@ -146,7 +181,11 @@ class _Recorder:
 
     def __init__(self, run: WorkerRun) -> None:
         self.failpoints: list[Failpoint] = []
+        self.code: Counter[Code] = Counter()
         self.rows_at_last_effect: Rows = frozenset()
+        self._startup: dict[str, Code] = {}  # the failpoints before the first job
+        self._startup_code: set[Code] = set()  # the code that has not run since
+        self._early_reads: dict[Code, str] = {}  # the first failpoint of each read before the first job
         self._run = run
         self._rows_of_put = run.target.rows()
         self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
@@ -155,6 +194,7 @@ class _Recorder:
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
+        self._note_code(reached)
         if reached.report.kind is WorkerFailpointKind.JOB_DONE:
             self._completion_times.append(self._run.clock.poll())
             self.rows_at_last_effect = self._run.target.rows()
@@ -171,6 +211,22 @@ class _Recorder:
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
         self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
+        if not (self._run.deployment.starts or reached.report.is_implicit or self._follows_write(reached.report)):
+            self._early_reads.setdefault(Code.of(reached.report), reached.name)
+
+    def failpoints_with_fetches(self) -> list[Failpoint]:
+        """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
+        reads = [name for code, name in self._early_reads.items() if self.code[code] > 1 and _may_read(code.label)]
+        return [
+            replace(failpoint, events=failpoint.events | {WorkerEvent.HELD_UP}, is_fetch=True)
+            if failpoint.name in reads[-MAX_FETCHES:]
+            else failpoint
+            for failpoint in self.failpoints
+        ]
+
+    def is_startup(self, failpoint: Failpoint) -> bool:
+        """Return whether a failpoint comes before any job is touched, or in code that runs only before the first."""
+        return failpoint.precedes_jobs or self._startup.get(failpoint.name) in self._startup_code
 
     def expected_rest_of_job_s(self) -> float:
         """Return how much longer the last job runs if it takes as long as the one before it. This may be negative."""
@@ -186,6 +242,15 @@ class _Recorder:
             words |= words_in(state.rows)
         return words
 
+    def _note_code(self, reached: ReachedFailpoint) -> None:
+        code = Code.of(reached.report)
+        self.code[code] += 1
+        if self._run.deployment.starts:
+            self._startup_code.discard(code)
+        else:
+            self._startup[reached.name] = code
+            self._startup_code.add(code)
+
     def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[WorkerEvent]:
         if reached.report.is_implicit:  # it changes nothing, and the worker's code cannot act on its result
             return frozenset()
@@ -196,7 +261,7 @@ class _Recorder:
             # what it read, so try only events that the worker survives.
             events = {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
             if self._run.target.config.guarantees[WorkerEvent.HELD_UP].forbids_duplicates:
-                events.add(WorkerEvent.HELD_UP)  # a stale read can only make the worker repeat a job
+                events.add(WorkerEvent.HELD_UP)  # any stale read may make the worker repeat a job
             if is_subscription(reached.report.label):
                 events.add(WorkerEvent.UNANSWERED)  # the thread that listens may not survive it
         else:

@@ -14,7 +14,7 @@ from types import ModuleType
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.options import OptionReader
 from fencepost.gate.target.syntax import location_of
-from fencepost.gate.workers.events import TOGETHER, WorkerEvent
+from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.program.launcher import prepend_path
 
 DEFAULT_LEASE_S = 3600
@@ -48,6 +48,8 @@ class WorkerConfig:
     """``PROMISE``, for each technique."""
     accepts_slow_duplicates: bool
     """Whether ``PROMISE`` says explicitly that a slow job may run again, so that this deserves no warning."""
+    promises_retry: bool
+    """Whether ``PROMISE`` says explicitly that a job completes although it has raised. Many queues do not retry."""
     lease_s: float
     """``LEASE_S``: after this time, the job of a dead worker must be available again."""
     stop_signal: signal.Signals
@@ -86,7 +88,10 @@ def read_config(module: ModuleType) -> WorkerConfig:
         )
     promise = getattr(module, "PROMISE", None)
     accepts_slow_duplicates = isinstance(promise, dict) and promise.get(WorkerEvent.SLOW) == Guarantee.AT_LEAST_ONCE
-    return WorkerConfig(guarantees, accepts_slow_duplicates, lease_s, stop_signal, command_text, command)
+    promises_retry = isinstance(promise, dict) and RAISED in promise and guarantees[RAISED].forbids_loss
+    return WorkerConfig(
+        guarantees, accepts_slow_duplicates, promises_retry, lease_s, stop_signal, command_text, command
+    )
 
 
 def prefer_this_python(environment: dict[str, str]) -> None:
@@ -95,7 +100,7 @@ def prefer_this_python(environment: dict[str, str]) -> None:
 
 
 def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
-    techniques = [*WorkerEvent, TOGETHER]
+    techniques = [*WorkerEvent, RAISED, TOGETHER]
     given = getattr(module, "PROMISE", {})
     if not isinstance(given, dict):
         given = dict.fromkeys(techniques, given)

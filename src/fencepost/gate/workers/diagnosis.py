@@ -8,13 +8,17 @@ from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
 from fencepost.gate.workers.findings import (
+    EarlyRetry,
+    JobBlocked,
     JobDuplicated,
     JobForgotten,
     JobLost,
     JobNotReleased,
     Leftover,
     Problem,
+    ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
     WorkerStalled,
@@ -23,7 +27,7 @@ from fencepost.gate.workers.history import History
 from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.remedies import SIMULTANEOUS_S, remedy
-from fencepost.gate.workers.timeline import timeline_with_fault, timeline_without_fault
+from fencepost.gate.workers.timeline import timeline_with_failures, timeline_with_fault, timeline_without_fault
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
 from fencepost.program.worker_events import STOP_GRACE_S
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
@@ -49,9 +53,20 @@ def diagnose(evidence: Evidence) -> Diagnostic:
         report = fault.failpoint.report
         struck = history.step_at_fault(report.caller_thread_id or report.thread_id)
         timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
-        location = None if struck is None else history.location_at(struck)
+        culprit = history.overwriting_statement() if isinstance(problem, ResultOverwritten) else struck
+        location = None if culprit is None else history.location_at(culprit)
         trigger = TRIGGERS[fault.event]
-        condition = f"if {_condition(fault, evidence)}"
+        condition = f"if {_with_failure(_condition(fault, evidence), fault, evidence)}"
+    elif evidence.failing:
+        timeline = timeline_with_failures(history, evidence.jobs)
+        location = history.location_at(history.failures()[0])
+        trigger = Trigger.JOB_FAILURE
+        condition = f"if {_failure(evidence.failing, evidence)}"
+    elif evidence.backlog_s:
+        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, None, evidence.backlog_s)
+        location = _location_without_fault(problem, history)
+        trigger = Trigger.BACKLOG
+        condition = f"if it waits {evidence.backlog_s:g} s for its first worker"
     else:
         crashed = problem.worker if isinstance(problem, WorkerCrashed) else None
         timeline = timeline_without_fault(history, evidence.jobs, evidence.job, crashed)
@@ -75,7 +90,7 @@ def diagnose(evidence: Evidence) -> Diagnostic:
     )
 
 
-def _consequence(problem: Problem) -> str:
+def _consequence(problem: Problem) -> str:  # noqa: C901 - one case for each problem
     match problem:
         case JobLost(job):
             return f"job {job!r} is lost"
@@ -86,6 +101,12 @@ def _consequence(problem: Problem) -> str:
             return f"job {job!r} is delayed"
         case JobForgotten(job):
             return f"job {job!r} is stuck until the worker exits"
+        case JobBlocked(job):
+            return f"job {job!r} does not run"
+        case EarlyRetry(job):
+            return f"job {job!r} is retried before its back-off has ended"
+        case ResultOverwritten(job):
+            return f"the result of job {job!r} is overwritten"
         case SlowShutdown(grace_s):
             return f"shutdown takes more than {grace_s} s"
         case WorkerCrashed():
@@ -96,6 +117,24 @@ def _consequence(problem: Problem) -> str:
             return "a completed job is still stored as unfinished"
         case _:
             assert_never(problem)
+
+
+def _failure(failing: Failing, evidence: Evidence) -> str:
+    """Describe the attempts that raise, as a clause that follows "if"."""
+    job = "it" if failing.job == evidence.job else f"job {failing.job!r}"
+    if failing.times == ALWAYS:
+        return f"{job} raises at every attempt"
+    return f"{job} raises" if failing.times == 1 else f"{job} raises {failing.times} times"
+
+
+def _with_failure(condition: str, fault: Fault, evidence: Evidence) -> str:
+    """Add the failure of a job to the clause for a fault, in the order in which they happened."""
+    if evidence.failing is None:
+        return condition
+    failure = _failure(evidence.failing, evidence)
+    if fault.failpoint.failures:
+        return f"{failure}, and {condition}"
+    return f"{condition}, and {failure} in another worker" if fault.is_brief else f"{condition}, and then {failure}"
 
 
 def _condition(fault: Fault, evidence: Evidence) -> str:
@@ -109,7 +148,8 @@ def _condition(fault: Fault, evidence: Evidence) -> str:
         case WorkerEvent.LIMITED:
             return f"the worker's time limit expires ({evidence.history.first_signal().name}) {moment}"
         case WorkerEvent.HELD_UP:
-            return f"the worker is paused for longer than its lease {moment}"
+            how_long = "briefly" if fault.is_brief else "for longer than its lease"
+            return f"the worker is paused {how_long} {moment}"
         case WorkerEvent.UNANSWERED:
             return f"the connection breaks before the response to {_verb(fault.failpoint.report)} arrives"
         case WorkerEvent.SLOW:
@@ -144,7 +184,7 @@ def _location_without_fault(problem: Problem, history: History) -> Location | No
     return None
 
 
-def _difference(evidence: Evidence) -> Difference:
+def _difference(evidence: Evidence) -> Difference:  # noqa: C901 - one case for each problem
     problem = evidence.problem
     guarantee = evidence.guarantee.value
     match problem:
@@ -157,6 +197,15 @@ def _difference(evidence: Evidence) -> Difference:
             return Difference(f"before the lease expired, job {job!r} completed", "0 times", "expected", (guarantee,))
         case JobForgotten(job):
             return Difference(f"while worker 1 was alive, job {job!r} completed", "0 times", "expected", (guarantee,))
+        case JobBlocked(job):
+            subject = f"during {counted(len(evidence.history.failures()), 'failed attempt')}, job {job!r} completed"
+            return Difference(subject, "0 times", "expected", (guarantee,))
+        case EarlyRetry(job):
+            expected = "it to wait, as a worker that fetches the job anew does"
+            return Difference(f"worker 1 started job {job!r}", "as soon as it resumed", "expected", (expected,))
+        case ResultOverwritten(job):
+            subject = f"after worker 2 had completed job {job!r}, worker 1"
+            return Difference(subject, _change(problem), "expected", ("no change",))
         case SlowShutdown(grace_s):
             subject = f"{grace_s} s after {evidence.history.first_signal().name}, worker 1 was"
             return Difference(subject, "still running", "expected", ("it to have exited",))
@@ -173,6 +222,12 @@ def _difference(evidence: Evidence) -> Difference:
             assert_never(problem)
 
 
+def _change(problem: ResultOverwritten) -> str:
+    if problem.lost_words and problem.new_words:
+        return f"replaced {problem.lost_words[0]!r} with {problem.new_words[0]!r} in its row"
+    return "changed its row"
+
+
 def _notes(evidence: Evidence) -> list[str]:
     notes = []
     if evidence.exceeded_grace_period:
@@ -185,12 +240,18 @@ def _notes(evidence: Evidence) -> list[str]:
     if isinstance(evidence.problem, JobLost) and evidence.pending_words:
         traces = [_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)[:MAX_TRACES]]
         notes.append(f"the storage still has {', '.join(traces)}, as it does while a job is unfinished")
+    if isinstance(evidence.problem, JobLost) and evidence.failing and evidence.failing.fate is Fate.DEAD_LETTER:
+        notes.append("nor is it stored as a failed job, which it is after its last attempt if nothing else happens")
     if isinstance(evidence.problem, WorkerStalled):
         if subscription := evidence.history.lost_subscription():
             statement = shorten(subscription.subject, ERROR_WIDTH)
             notes.append(f"the connection that had executed {statement} broke, and worker 1 did not execute that again")
         notes.append("a supervisor restarts a worker only when it exits")
-    if isinstance(evidence.problem, JobDuplicated) and evidence.event in (None, WorkerEvent.SLOW):
+    if (
+        isinstance(evidence.problem, JobDuplicated)
+        and evidence.event in (None, WorkerEvent.SLOW)
+        and not evidence.failing
+    ):
         notes.extend(_notes_on_duplicate(evidence))
     return notes
 
@@ -200,7 +261,7 @@ def _notes_on_duplicate(evidence: Evidence) -> list[str]:
     notes = []
     first, second = evidence.history.first_two_starts(evidence.job)
     interval_s = second.time_s - first.time_s
-    if evidence.fault is None and interval_s > SIMULTANEOUS_S:
+    if evidence.fault is None and not evidence.backlog_s and interval_s > SIMULTANEOUS_S:
         notes.append(f"the job ran again {interval_s:.1f} s after its first run")
     if evidence.is_warning and evidence.fault:
         notes.append('if no job takes this long, or it may then run again, add "slow": "at least once" to PROMISE')

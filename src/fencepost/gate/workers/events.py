@@ -5,7 +5,9 @@ from enum import StrEnum, auto
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
 
 TOGETHER = "together"
-"""The technique that runs several workers at once. It is the only one without an event."""
+"""The technique that runs several workers at once. It has no event."""
+RAISED = "raised"
+"""The technique in which a job raises an exception, and nothing else happens."""
 
 
 class WorkerEvent(StrEnum):

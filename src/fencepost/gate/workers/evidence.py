@@ -4,7 +4,8 @@ from dataclasses import dataclass
 
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.findings import JobDuplicated, JobProblem, Leftover, Problem
+from fencepost.gate.workers.failing import Failing
+from fencepost.gate.workers.findings import JobBlocked, JobDuplicated, JobProblem, Leftover, Problem, ResultOverwritten
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.records import OrphansKilled
@@ -20,6 +21,10 @@ class Fault:
     failpoint: ReachedFailpoint
     duration_s: float = 0
     """For a slow job: how long it had been running when it started again."""
+    is_brief: bool = False
+    """For a pause: whether it has ended as soon as the next worker had acted, and not after a lease."""
+    follows_fetch: bool = False
+    """For a pause: whether the worker has only looked for a job so far."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,7 +33,10 @@ class Evidence:
 
     problem: Problem
     fault: Fault | None
-    """None if the workers ran without any fault."""
+    """None if nothing was injected at a failpoint."""
+    failing: Failing | None = None
+    backlog_s: float = 0
+    """How long the jobs had waited when the first worker started."""
     history: History
     jobs: tuple[str, ...]
     guarantee: Guarantee
@@ -46,7 +54,14 @@ class Evidence:
         """Whether the problem breaks no promise of the check file."""
         if isinstance(self.problem, JobDuplicated):
             return not self.guarantee.forbids_duplicates
-        return isinstance(self.problem, Leftover)
+        if isinstance(self.problem, ResultOverwritten):
+            return not self.problem.is_failure
+        return isinstance(self.problem, Leftover | JobBlocked)
+
+    @property
+    def is_staged(self) -> bool:
+        """Whether the run did anything to its workers or its jobs, so that it does not rely on luck."""
+        return bool(self.fault or self.failing or self.backlog_s)
 
     @property
     def event(self) -> WorkerEvent | None:

@@ -41,6 +41,35 @@ class JobForgotten:
 
 
 @dataclass(frozen=True)
+class JobBlocked:
+    """A job does not run while another one keeps failing. This is only a warning: the queue may keep their order."""
+
+    kind: ClassVar = Kind.JOB_DELAYED
+    job: str
+
+
+@dataclass(frozen=True)
+class EarlyRetry:
+    """A worker acts on an old read, and so starts a job that is waiting for its retry."""
+
+    kind: ClassVar = Kind.EARLY_RETRY
+    job: str
+    after_s: float
+
+
+@dataclass(frozen=True)
+class ResultOverwritten:
+    """A worker whose lease has expired changes the stored result of a job that its successor has completed."""
+
+    kind: ClassVar = Kind.STALE_WRITE
+    job: str
+    lost_words: tuple[str, ...]
+    new_words: tuple[str, ...]
+    is_failure: bool
+    """Whether the worker's own attempt has failed. If it has succeeded too, this is only a warning."""
+
+
+@dataclass(frozen=True)
 class SlowShutdown:
     """A worker that was asked to stop is still running after the grace period."""
 
@@ -76,5 +105,5 @@ class Leftover:
     pending: StoredWord
 
 
-JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten
+JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten | JobBlocked | EarlyRetry | ResultOverwritten
 Problem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover

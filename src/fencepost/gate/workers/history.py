@@ -9,6 +9,7 @@ from fencepost.findings.locations import Locator, location_of
 from fencepost.gate.workers.records import (
     Exited,
     FaultRecord,
+    Overwrote,
     Record,
     Signaled,
     Started,
@@ -66,6 +67,26 @@ class History:
         start = (WorkerFailpointKind.JOB_START, job)
         return [position for position, step in self.steps.items() if (step.kind, step.subject) == start]
 
+    def failures(self) -> list[int]:
+        """Return the positions at which a job raised."""
+        return [position for position, step in self.steps.items() if step.kind is WorkerFailpointKind.JOB_FAILED]
+
+    def delay_of_retry_by_first_worker(self, job: str) -> float | None:
+        """Return how soon the first worker started a job after it had failed in another, or None if it did not."""
+        starts = [self.steps[position] for position in self.starts_of(job)]
+        if len(starts) > 1 and starts[0].worker != self.workers[0] and starts[1].worker == self.workers[0]:
+            return starts[1].time_s - starts[0].time_s
+        return None
+
+    def overwriting_statement(self) -> int | None:
+        """Return the position of the write by which a worker has overwritten a result, if one has."""
+        for end, record in enumerate(self.records):
+            if isinstance(record, Overwrote):
+                steps = [(position, step) for position, step in self.steps.items() if position < end]
+                own = [position for position, step in steps if step.worker == record.worker and step.may_write]
+                return max(own, default=None)
+        return None
+
     def completed_jobs(self, workers: int) -> set[str]:
         """Return the jobs that completed while no more than this many workers had been started."""
         starts = [position for position, record in enumerate(self.records) if isinstance(record, Started)]
@@ -92,11 +113,15 @@ class History:
 
     def statements_after_fault(self) -> list[int]:
         """Return the positions of the statements that show how the first worker reacts to the fault."""
-        fault = self.position_of_fault()
+        return self.statements_after(self.position_of_fault())
+
+    def statements_after(self, start: int) -> list[int]:
+        """Return the positions of the next statements of the worker that has the record at this position."""
+        worker = self.records[start].worker
         return self._first_few(
             position
             for position, step in self.steps.items()
-            if position > fault and step.worker == self.workers[0] and step.is_statement
+            if position > start and step.worker == worker and step.is_statement
         )
 
     def location_at(self, position: int) -> Location | None:

@@ -3,8 +3,9 @@
 import signal
 from pathlib import Path
 
+from fencepost.findings.kinds import Kind
 from fencepost.gate.violations.violation import Clause, Force
-from fencepost.gate.workers.events import TOGETHER, WorkerEvent
+from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 
 SUMMARIES: dict[str, str] = {
     WorkerEvent.KILLED: (
@@ -17,22 +18,36 @@ SUMMARIES: dict[str, str] = {
     WorkerEvent.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
     WorkerEvent.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
     WorkerEvent.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
-    TOGETHER: "Several workers run concurrently, without any fault.",
+    RAISED: "A job raises an exception, at its first attempt or at every one.",
+    TOGETHER: "Several workers run concurrently, without any fault, also on jobs that have waited for long.",
 }
-NO_LEFTOVERS = Clause(
-    "left",
-    Force.ADVICE,
-    "When all jobs have completed, none is stored as unfinished.",
-    "Such entries accumulate, and look like stuck jobs.",
-)
-"""The clause that a ``Leftover`` violates."""
-NO_NEEDLESS_DUPLICATES = Clause(
-    "once",
-    Force.ADVICE,
-    "A job runs once, unless its worker or its connection fails.",
-    "At-least-once delivery permits more, but each repetition wastes work and repeats the job's effect.",
-)
-"""The clause that a ``JobDuplicated`` violates if ``PROMISE`` permits it."""
+ADVICE = {
+    Kind.LEFTOVER_DATA: Clause(
+        "left",
+        Force.ADVICE,
+        "When all jobs have completed, none is stored as unfinished.",
+        "Such entries accumulate, and look like stuck jobs.",
+    ),
+    Kind.JOB_DUPLICATED: Clause(
+        "once",
+        Force.ADVICE,
+        "A job runs once, unless its worker or its connection fails.",
+        "At-least-once delivery permits more, but each repetition wastes work and repeats the job's effect.",
+    ),
+    Kind.JOB_DELAYED: Clause(
+        "unblocked",
+        Force.ADVICE,
+        "A job that keeps failing does not hold up the others.",
+        "One bad job would stop the whole queue. That is right only if the jobs must run in order.",
+    ),
+    Kind.STALE_WRITE: Clause(
+        "fenced",
+        Force.ADVICE,
+        "A worker whose lease has expired does not change the result of its successor.",
+        "Both attempts have succeeded, but a client may already have read the first result.",
+    ),
+}
+"""The clause that a warning of each kind violates."""
 
 # Why a check is skipped
 DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files or an unsupported driver"
@@ -40,6 +55,7 @@ FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
 EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
 EVENT_LOOP_NOT_SUPPORTED = "a job can be kept running only in the default event loop of asyncio"
 MACHINE_TOO_BUSY = "the job started again, but the machine is so busy that a heartbeat may have been late"
+CANNOT_RESTART = "the worker exits, and a new one cannot import the check file; create the tables in make()"
 CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 
 

@@ -29,3 +29,9 @@ def words_in(rows: Iterable[tuple[str, str]]) -> set[StoredWord]:
         stable_table = ":".join(_WORD.findall(table))
         words.update(StoredWord(word, stable_table) for word in _WORD.findall(row))
     return words
+
+
+def rows_naming(job: str, rows: Rows) -> Rows:
+    """Return the rows that have the name of this job in their text or in their key, and not as a part of an id."""
+    name = re.compile(rf"(?<![\w+/=-]){job}(?![\w+/=-])")
+    return {(table, row) for table, row in rows if name.search(table) or name.search(row)}

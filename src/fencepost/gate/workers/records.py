@@ -55,6 +55,10 @@ class Step(Record):
     def is_commit(self) -> bool:
         return self.is_statement and self.subject.upper().startswith("COMMIT")
 
+    @property
+    def may_write(self) -> bool:
+        return self.is_statement and not self.subject.upper().startswith(("BEGIN", "COMMIT", "ROLLBACK", "SELECT"))
+
 
 @dataclass(frozen=True)
 class Started(Record):
@@ -79,6 +83,13 @@ class Disconnected(Record):
 @dataclass(frozen=True)
 class Prolonged(Record):
     """The deployment keeps a worker inside the job that it has just started."""
+
+
+@dataclass(frozen=True)
+class Overwrote(Record):
+    """The deployment notices that a worker has changed the stored result of a job."""
+
+    job: str
 
 
 @dataclass(frozen=True)

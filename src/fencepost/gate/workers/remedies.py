@@ -6,11 +6,14 @@ from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
+    EarlyRetry,
+    JobBlocked,
     JobDuplicated,
     JobForgotten,
     JobLost,
     JobNotReleased,
     Leftover,
+    ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
     WorkerStalled,
@@ -21,9 +24,11 @@ from fencepost.program.worker_protocol import JobStyle
 from fencepost.storage.guard.addresses import ServerKind
 
 SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a race, and not an expired lease
+CLAIM_ONLY_IF_DUE = "a read can go stale: let the statement that claims a job check again that it is free and due"
+FENCE = "give each claim a new token, and store a result or a retry only if the job still has that token"
 
 
-def remedy(evidence: Evidence) -> str:
+def remedy(evidence: Evidence) -> str:  # noqa: C901 - one case for each problem
     """Return the usual fix in one line."""
     match evidence.problem:
         case JobLost():
@@ -34,6 +39,12 @@ def remedy(evidence: Evidence) -> str:
             return _graceful_shutdown(evidence)
         case JobForgotten():
             return "renew the lease of a job only while the worker runs it, or requeue its claimed jobs after an error"
+        case JobBlocked():
+            return "postpone a job that has failed, take the next one meanwhile, and limit the number of attempts"
+        case EarlyRetry():
+            return CLAIM_ONLY_IF_DUE
+        case ResultOverwritten():
+            return FENCE
         case WorkerCrashed():
             return "handle this error, or give each worker its own instance of the resource that they compete for"
         case WorkerStalled():
@@ -45,7 +56,17 @@ def remedy(evidence: Evidence) -> str:
 
 
 def _for_lost_job(evidence: Evidence) -> str:
+    if evidence.backlog_s:
+        return "let a job expire only after it has been claimed, or give it more time to live than LEASE_S"
+    if evidence.fault and evidence.fault.follows_fetch:
+        return CLAIM_ONLY_IF_DUE
     match evidence.event:
+        case None if evidence.failing:
+            return "catch the exception of each job, schedule its retry, and go on with the jobs fetched along with it"
+        case WorkerEvent.HELD_UP if evidence.failing:
+            return FENCE
+        case WorkerEvent.KILLED if evidence.failing:
+            return "move a failed job to its retry or to the dead letters atomically, in one transaction or script"
         case None:
             return _atomic_claim(evidence)
         case WorkerEvent.STOPPED:
@@ -87,11 +108,23 @@ def _for_duplicate_without_fault(evidence: Evidence) -> str:
 
 
 def _for_duplicated_job(evidence: Evidence) -> str:
+    if evidence.backlog_s:
+        return "start the lease of a job when it is claimed, not when it is enqueued: set its heartbeat in the claim"
+    if evidence.failing and evidence.event is WorkerEvent.HELD_UP:
+        return FENCE
+    if evidence.failing:
+        return "acknowledge a failed attempt and schedule its retry atomically, and retry only the job that has failed"
     if evidence.fault is None:
         return _for_duplicate_without_fault(evidence)
-    match evidence.event:
+    return _for_duplicate_after_fault(evidence.fault, evidence)
+
+
+def _for_duplicate_after_fault(fault: Fault, evidence: Evidence) -> str:
+    match fault.event:
+        case WorkerEvent.HELD_UP if fault.is_brief:
+            return CLAIM_ONLY_IF_DUE
         case WorkerEvent.SLOW:
-            return _for_slow_job(evidence.fault)
+            return _for_slow_job(fault)
         case WorkerEvent.STOPPED:
             return _graceful_shutdown(evidence)
         case WorkerEvent.UNANSWERED:

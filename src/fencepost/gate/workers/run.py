@@ -17,9 +17,10 @@ from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, Problem
 from fencepost.gate.workers.history import History
-from fencepost.gate.workers.pending import StoredWord, words_in
+from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.time_warp import TimeWarp
@@ -143,6 +144,8 @@ class WorkerRun:
         self.jobs = jobs
         self.guarantee = guarantee
         self.traits = traits
+        self.failing: Failing | None = None
+        self.backlog_s: float = 0
         self.launcher = Launcher(
             directory, target.name, target.config.command, working_directory=target.home, environment=target.environment
         )
@@ -151,10 +154,21 @@ class WorkerRun:
             self.launcher, clock=self.clock, settle_s=traits.settle_s, is_settled=self._is_settled
         )
 
+    def fail(self, failing: Failing) -> None:
+        """Make the next attempts at a job raise an exception."""
+        self.failing = failing
+        self.deployment.fail(failing.job, failing.times)
+
+    def age_jobs(self, seconds: float) -> None:
+        """Let the jobs wait before the first worker starts."""
+        self.backlog_s = seconds
+        self.clock.advance(seconds)
+
     def start_paused(self, event: WorkerEvent, failpoint: str) -> PausedWorker:
         """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
         job_s = 0 if event is WorkerEvent.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
-        worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s)
+        backoffs_s = self.failing.earlier_backoffs_s if self.failing else ()
+        worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s, backoffs_s)
         if worker is None:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
         if not event.applies_to(worker.failpoint.report, has_server=self.target.has_server):
@@ -166,6 +180,8 @@ class WorkerRun:
         return Evidence(
             problem=problem,
             fault=fault,
+            failing=self.failing,
+            backlog_s=self.backlog_s,
             history=History(self.deployment.history.read()),
             jobs=tuple(self.jobs),
             guarantee=self.guarantee,
@@ -186,7 +202,12 @@ class WorkerRun:
 
     def owed_job(self) -> str | None:
         """Return the first job that has not completed although the guarantee requires it."""
-        return self.incomplete_job() if self.guarantee.forbids_loss else None
+        if not self.guarantee.forbids_loss:
+            return None
+        for job, times in self.completions().items():
+            if times == 0 and not self._may_have_given_up(job):
+                return job
+        return None
 
     def duplicated_job(self) -> JobDuplicated | None:
         """Return the first job that has completed more often than the guarantee allows."""
@@ -201,7 +222,7 @@ class WorkerRun:
 
     def leftover(self) -> Leftover | None:
         """Return a trace of an unfinished job that is still stored although all jobs have completed."""
-        if self.incomplete_job():
+        if self.incomplete_job() or self.failing:  # the baseline does not show what a failure leaves on purpose
             return None
         words = self.stored_pending_words()
         return Leftover(min(words)) if words else None
@@ -217,6 +238,12 @@ class WorkerRun:
                 return job
             self.deployment.settle()
         return None
+
+    def wait_for_retry(self) -> None:
+        """If a job is still owed, end the back-off that it may be waiting for, and let the workers settle."""
+        if self.failing and self.failing.backoff_s and self.owed_job():
+            self.clock.leap(self.failing.backoff_s)
+            self.deployment.settle()
 
     def wait_for_long(
         self,
@@ -237,6 +264,15 @@ class WorkerRun:
         log = self.launcher.log_path(process).read_text(errors="replace").strip()
         errors: list[str] = ERROR_LINE.findall(log)
         return errors[-1] if errors else log.rpartition("\n")[2]
+
+    def _may_have_given_up(self, job: str) -> bool:
+        failing = self.failing
+        if failing is None or failing.job != job or failing.fate is Fate.RETRY:
+            return False
+        if failing.fate is Fate.NOTHING:
+            return True
+        rows = rows_naming(job, self.target.rows())
+        return bool(rows) and words_in(rows) & self.traits.pending_words <= failing.dead_words
 
     def _wait_until_done(self, job: str) -> bool:
         return self.deployment.wait(self.traits.recovery_s, lambda: self.deployment.completions[job] > 0)

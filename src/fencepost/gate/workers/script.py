@@ -21,12 +21,16 @@ from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.failing import ALWAYS
 from fencepost.gate.workers.findings import (
+    EarlyRetry,
+    JobBlocked,
     JobDuplicated,
     JobForgotten,
     JobLost,
     JobNotReleased,
     Leftover,
+    ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
     WorkerStalled,
@@ -35,6 +39,7 @@ from fencepost.gate.workers.run import WorkerTraits
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events, worker_script
 from fencepost.program.deployment import STARTUP_TIMEOUT_S
+from fencepost.program.worker_protocol import start_label
 from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.environment import URL_VARIABLES
 
@@ -100,7 +105,12 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     """Return the reproducer of the finding with this message."""
     settings = target.bootstrap_settings
     drivers = [DRIVERS[name] for name in settings.drivers]
-    tools: set[Tool] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
+    tools: set[Tool] = {
+        worker_script.scratch_deployment,
+        worker_script.enqueue_or_exit,
+        worker_script.conclude,
+        *drivers,
+    }
     options = [f"settle_s={math.ceil(traits.settle_s)}"]
     if target.config.command:
         options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
@@ -109,22 +119,24 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
         options.append(f"use_server={SERVER_SETUPS[evidence.server].__name__}")
 
     workers = _workers_needed(evidence)
-    fault = evidence.fault
     steps, tools_of_steps = _steps(target.config, traits, evidence, workers)
     tools.update(tools_of_steps)
 
     symptom = _symptom(evidence, workers)
-    advances_clock = _advances_clock(evidence.event, workers)
+    advances_clock = _advances_clock(evidence, workers)
     is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
+
+    caveat = ", is_certain=False" if is_inconclusive else ""
+    steps += [*symptom.steps(), f"conclude(is_shown={_condition(evidence, symptom)}{caveat})"]
 
     code = TEMPLATE.format(
         import_signal="import signal\n" if evidence.event is WorkerEvent.STOPPED else "",
         imports="\n".join(_imports(tools)),
-        jobs=repr(list(evidence.jobs)) if fault else f"list({''.join(evidence.jobs)!r})",
+        jobs=repr(list(evidence.jobs)) if evidence.is_staged else f"list({''.join(evidence.jobs)!r})",
         file_name=f"{target.name}.py",
         source=_check_file_literal(target.source),
         options=", ".join(options),
-        steps=textwrap.indent("\n".join([*steps, *symptom.steps()]), STEP_INDENT),
+        steps=textwrap.indent("\n".join(steps), STEP_INDENT),
         drivers=", ".join(driver.__name__ for driver in drivers),
         package=f", package={settings.package!r}" if settings.package else "",
     )
@@ -132,8 +144,8 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
         lines=tuple(code.split("\n")),
         obstacle=_obstacle(evidence, traits),
         server_instructions=_instructions(evidence.server, advances_clock=advances_clock),
-        has_fault=fault is not None,
-        depends_on_timing=fault is None and workers > 1,
+        has_fault=evidence.is_staged,
+        depends_on_timing=not evidence.is_staged and workers > 1,
     )
     return Reproducer(
         lines=[*docstring(draft, message, python_path=()), "", *formatted(draft.lines)],
@@ -149,13 +161,18 @@ def _steps(
 ) -> tuple[list[str], list[Tool]]:
     """Return the lines that repeat the run, and the tools that they use."""
     fault = evidence.fault
+    if evidence.backlog_s:
+        return _steps_with_backlog(config, traits, evidence)
+    if fault is None and evidence.failing:
+        steps = [*_failing(evidence), "deployment.start_worker()", "deployment.settle()", *_backoff(evidence)]
+        return [*steps, *[f"deployment.start_successor(delay_s={_lease(config)})"] * min(workers - 1, 2)], []
     if fault is None:
         steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
         if traits.has_long_jobs and workers > 1:
             steps.append("deployment.settle()  # the second round of jobs")
         return steps, []
 
-    steps = _steps_to_failpoint(fault, traits)
+    steps = _steps_to_failpoint(fault.failpoint.name, traits, evidence)
     if isinstance(evidence.problem, WorkerStalled):
         limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
         steps.append(f"has_reacted = takes_new_job(deployment, worker, {evidence.problem.new_job!r}, {limits})")
@@ -163,10 +180,34 @@ def _steps(
     if fault.event is WorkerEvent.SLOW:
         steps.append(f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})")
         return steps, [worker_events.outlast_lease]
-    tools = [INJECTORS[fault.event]]
+    if isinstance(evidence.problem, EarlyRetry):
+        return [*steps, "pause_briefly(deployment, worker)"], [worker_events.pause_briefly]
+    tools = [worker_events.pause_briefly if fault.is_brief else INJECTORS[fault.event]]
     if workers == AFTER_FINAL_KILL:
         tools.append(worker_events.kill_worker)
-    return [*steps, *_steps_with_fault(config, fault, workers)], tools
+    return [*steps, *_steps_with_fault(config, fault, evidence, workers)], tools
+
+
+def _steps_with_backlog(config: WorkerConfig, traits: WorkerTraits, evidence: Evidence) -> tuple[list[str], list[Tool]]:
+    aging = f"deployment.clock.advance({_lease(config)})  # the jobs wait"
+    if not isinstance(evidence.problem, JobDuplicated):
+        return [aging, "deployment.start_successor(delay_s=0)"], []
+    steps = _steps_to_failpoint(f"{start_label(evidence.problem.job)} #1", traits, evidence)
+    overlap = f"outlast_lease(deployment, worker, job_s={math.ceil(traits.settle_s)})  # far less than the lease"
+    return [aging, *steps, overlap], [worker_events.outlast_lease]
+
+
+def _failing(evidence: Evidence) -> list[str]:
+    if evidence.failing is None:
+        return []
+    times = "10**9" if evidence.failing.times == ALWAYS else evidence.failing.times
+    return [f"deployment.fail({evidence.failing.job!r}, times={times})"]
+
+
+def _backoff(evidence: Evidence) -> list[str]:
+    if evidence.failing is None or not evidence.failing.backoff_s:
+        return []
+    return [f"deployment.clock.advance({evidence.failing.backoff_s:g})  # ends a back-off", "deployment.settle()"]
 
 
 def _workers_needed(evidence: Evidence) -> int:
@@ -178,31 +219,42 @@ def _workers_needed(evidence: Evidence) -> int:
     return len(evidence.history.workers)
 
 
-def _advances_clock(event: WorkerEvent | None, workers: int) -> bool:
-    if event is WorkerEvent.STOPPED:
+def _advances_clock(evidence: Evidence, workers: int) -> bool:
+    if evidence.backlog_s or _backoff(evidence):
+        return not isinstance(evidence.problem, EarlyRetry)
+    if evidence.fault is None:
+        return evidence.failing is not None and workers > 1
+    if evidence.event is WorkerEvent.STOPPED or evidence.fault.is_brief:
         return workers > FIRST_SUCCESSOR
-    return event not in (None, WorkerEvent.SLOW)
+    return evidence.event is not WorkerEvent.SLOW
 
 
 def _lease(config: WorkerConfig) -> str:
     return repr(config.lease_s).removesuffix(".0")
 
 
-def _steps_to_failpoint(fault: Fault, traits: WorkerTraits) -> list[str]:
-    timeout = f", timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}" if traits.has_long_jobs else ""
+def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: Evidence) -> list[str]:
+    arguments = [repr(failpoint)]
+    if traits.has_long_jobs:
+        arguments.append(f"timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}")
+    if evidence.failing and evidence.failing.earlier_backoffs_s:
+        arguments.append(f"backoffs_s={list(evidence.failing.earlier_backoffs_s)}")
     return [
-        f"worker = deployment.start_paused({fault.failpoint.name!r}{timeout})",
+        *_failing(evidence),
+        f"worker = deployment.start_paused({', '.join(arguments)})",
         "assert worker, 'the worker did not reach the failpoint'",
     ]
 
 
-def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[str]:
+def _steps_with_fault(config: WorkerConfig, fault: Fault, evidence: Evidence, workers: int) -> list[str]:
     lease = _lease(config)
     if fault.event is WorkerEvent.STOPPED:
-        injection = f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"
+        injection = [f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"]
+    elif fault.is_brief:
+        injection = ["pause_briefly(deployment, worker)", "deployment.settle()"]
     else:
-        injection = f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"
-    steps = ["# This also starts the next worker.", injection]
+        injection = [f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"]
+    steps = ["# This also starts the next worker.", *injection, *_backoff(evidence)]
     if workers >= SECOND_SUCCESSOR:
         steps.append(f"deployment.start_successor(delay_s={lease})")
     if workers == AFTER_FINAL_KILL:
@@ -211,15 +263,17 @@ def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[
 
 
 def _symptom(evidence: Evidence, workers: int) -> symptoms.Indicator:
-    job = evidence.job if evidence.fault else None  # a race may hit any job
+    job = evidence.job if evidence.is_staged else None  # a race may hit any job
     match evidence.problem:
-        case JobLost() | JobNotReleased() | JobForgotten():
+        case JobLost() | JobNotReleased() | JobForgotten() | JobBlocked():
             completed = (
-                len(evidence.history.completed_jobs(workers).intersection(evidence.jobs)) if evidence.fault else 1
+                len(evidence.history.completed_jobs(workers).intersection(evidence.jobs)) if evidence.is_staged else 1
             )
             return symptoms.MissingJob(job, max_missing=len(evidence.jobs) - completed)
-        case JobDuplicated():
+        case JobDuplicated() | ResultOverwritten():  # for the latter, see ``_obstacle``
             return symptoms.DuplicatedJob(job)
+        case EarlyRetry():
+            return symptoms.Restart(evidence.problem.job)
         case SlowShutdown():
             return symptoms.StillRunning()
         case WorkerCrashed(status=status):
@@ -232,10 +286,21 @@ def _symptom(evidence: Evidence, workers: int) -> symptoms.Indicator:
             assert_never(evidence.problem)
 
 
+def _condition(evidence: Evidence, symptom: symptoms.Indicator) -> str:
+    """Return the expression for whether the run has shown the bug. It is None if only the storage would tell."""
+    match evidence.problem:
+        case ResultOverwritten(is_failure=True):  # a finished job that runs again must have been reopened
+            return f"{symptom.condition()} or None"
+        case ResultOverwritten() | Leftover():
+            return "None"
+        case _:
+            return symptom.condition()
+
+
 def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
     if traits.import_sets_up:
         return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
-    if isinstance(evidence.problem, Leftover):
+    if isinstance(evidence.problem, Leftover | ResultOverwritten):
         return "it leaves the data in the storage, but does not inspect it"
     wait_s = max(traits.usual_s, evidence.fault.duration_s if evidence.fault else 0)
     if wait_s > MAX_CONFIRMED_WAIT_S:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Protocol
 
 from fencepost.gate.workers.run import RECOVERY_S
+from fencepost.program.worker_events import BRIEF_S
 
 
 class Indicator(Protocol):
@@ -14,6 +15,9 @@ class Indicator(Protocol):
 
     def steps(self) -> list[str]:
         """Return the last lines of the reproducer, which print the observed and the expected value."""
+
+    def condition(self) -> str:
+        """Return an expression that is true after those lines if they have shown the problem."""
 
     def is_shown_by(self, value: Any) -> bool:
         """Return whether the reproducer has observed the problem."""
@@ -32,6 +36,9 @@ class MissingJob(Indicator):
     def steps(self) -> list[str]:
         return _printing_completions(self, "all(completions[job] for job in JOBS)", "at least 1 for each job")
 
+    def condition(self) -> str:
+        return f"not completions[{self.job!r}]" if self.job else "not all(completions[job] for job in JOBS)"
+
     def is_shown_by(self, value: dict[str, int]) -> bool:
         missing = [job for job, count in value.items() if count == 0]
         return 0 < len(missing) <= self.max_missing and self.job in (None, *missing)
@@ -48,6 +55,9 @@ class DuplicatedJob(Indicator):
     def steps(self) -> list[str]:
         return _printing_completions(self, "any(completions[job] > 1 for job in JOBS)", "at most 1 for each job")
 
+    def condition(self) -> str:
+        return "any(completions[job] > 1 for job in JOBS)"
+
     def is_shown_by(self, value: dict[str, int]) -> bool:
         return any(count > 1 and self.job in (None, job) for job, count in value.items())
 
@@ -60,6 +70,9 @@ class StillRunning(Indicator):
 
     def steps(self) -> list[str]:
         return _printing(self, "exited_in_time", "True")
+
+    def condition(self) -> str:
+        return "not exited_in_time"
 
     def is_shown_by(self, value: bool) -> bool:  # noqa: FBT001 - an observation, not a flag
         return not value
@@ -74,8 +87,31 @@ class Stall(Indicator):
     def steps(self) -> list[str]:
         return _printing(self, "has_reacted", "True")
 
+    def condition(self) -> str:
+        return "not has_reacted"
+
     def is_shown_by(self, value: bool) -> bool:  # noqa: FBT001 - an observation, not a flag
         return not value
+
+
+@dataclass(frozen=True)
+class Restart(Indicator):
+    """A job that has failed starts again at once."""
+
+    label: ClassVar = "started again at once:"
+    job: str
+
+    def steps(self) -> list[str]:
+        return [
+            f"has_restarted = deployment.wait({BRIEF_S}, until=lambda: deployment.starts[{self.job!r}] > 1)",
+            *_printing(self, "has_restarted", "False"),
+        ]
+
+    def condition(self) -> str:
+        return "has_restarted"
+
+    def is_shown_by(self, value: bool) -> bool:  # noqa: FBT001 - an observation, not a flag
+        return value
 
 
 @dataclass(frozen=True)
@@ -90,6 +126,9 @@ class Crash(Indicator):
             f"deployment.wait({RECOVERY_S}, until=lambda: any(worker.poll() for worker in workers))",
             *_printing(self, "[worker.poll() for worker in workers]", "None (still running) or 0 for each worker"),
         ]
+
+    def condition(self) -> str:
+        return f"{self.status} in [worker.poll() for worker in workers]"
 
     def is_shown_by(self, value: list[int | None]) -> bool:
         return self.status in value

@@ -19,6 +19,7 @@ from fencepost.gate.workers.records import (
     Enqueued,
     Exited,
     OrphansKilled,
+    Overwrote,
     Prolonged,
     Record,
     Signaled,
@@ -47,19 +48,7 @@ class Timeline(NamedTuple):
 def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, struck: int | None) -> Timeline:
     """Return the timeline of a run with a fault at the step at position ``struck``. ``job`` is the affected job."""
     victim = history.workers[0]
-    key_steps = history.starts_of(job)
-    if struck is not None:
-        key_steps.append(struck)
-        if history.steps[struck].kind is WorkerFailpointKind.JOB_DONE:
-            key_steps += [start for start in history.starts_of(history.steps[struck].subject) if start < struck]
-    shown = {*key_steps, *history.statements_after_fault()}
-    shown.update(statement for position in key_steps for statement in history.statements_before(position))
-    shown.update(
-        position
-        for position, step in history.steps.items()
-        if step.kind is WorkerFailpointKind.JOB_DONE and step.subject in jobs
-    )
-
+    shown = _steps_to_show(history, jobs, job, struck)
     writer = _Writer(history, jobs)
     fault = history.position_of_fault()
     omitted = 0  # counted only up to the fault: later, the number depends on how long the worker polls
@@ -79,7 +68,49 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
     return writer.timeline()
 
 
-def timeline_without_fault(history: History, jobs: Sequence[str], job: str | None, crashed: int | None) -> Timeline:
+def _steps_to_show(history: History, jobs: Sequence[str], job: str | None, struck: int | None) -> set[int]:
+    key_steps = history.starts_of(job)
+    if struck is not None:
+        key_steps.append(struck)
+        if history.steps[struck].kind is WorkerFailpointKind.JOB_DONE:
+            key_steps += [start for start in history.starts_of(history.steps[struck].subject) if start < struck]
+    shown = {*key_steps, *history.statements_after_fault(), *_failures_and_reactions(history)}
+    if (overwrite := history.overwriting_statement()) is not None:
+        shown.add(overwrite)
+    shown.update(statement for position in key_steps for statement in history.statements_before(position))
+    shown.update(
+        position
+        for position, step in history.steps.items()
+        if step.kind is WorkerFailpointKind.JOB_DONE and step.subject in jobs
+    )
+    return shown
+
+
+def timeline_with_failures(history: History, jobs: Sequence[str]) -> Timeline:
+    """Return the timeline of a run in which a job raises, and nothing else is injected."""
+    shown = _failures_and_reactions(history)
+    shown.update(position for position, step in history.steps.items() if step.kind is WorkerFailpointKind.JOB_DONE)
+    writer = _Writer(history, jobs)
+    failures = history.failures()
+    end = failures[MAX_STARTS] if failures[MAX_STARTS:] else len(history.records)
+    for position, record in enumerate(history.records[:end]):
+        if position in shown:
+            writer.add_step(position)
+        elif position not in history.steps:
+            writer.add_action(record)
+    if omitted := len(failures[MAX_STARTS:]):
+        writer.add_remark(f"{counted(omitted, 'more attempt')} omitted")
+    return writer.timeline()
+
+
+def _failures_and_reactions(history: History) -> set[int]:
+    failures = history.failures()[:MAX_STARTS]
+    return {*failures, *(statement for failure in failures for statement in history.statements_after(failure))}
+
+
+def timeline_without_fault(
+    history: History, jobs: Sequence[str], job: str | None, crashed: int | None, backlog_s: float = 0
+) -> Timeline:
     """Return the timeline of concurrent workers: one job, and the last steps of a worker that crashed."""
     shown = {position for position, step in history.steps.items() if not step.is_statement and step.subject == job}
     starts = history.starts_of(job)
@@ -89,7 +120,9 @@ def timeline_without_fault(history: History, jobs: Sequence[str], job: str | Non
     shown.update([position for position, step in history.steps.items() if step.worker == crashed][-CONTEXT_STATEMENTS:])
 
     writer = _Writer(history, jobs)
-    if len(history.workers) > 1:
+    if backlog_s:
+        writer.add_remark(f"worker 1 starts {backlog_s:g} s later, and worker 2 while the first job is running")
+    elif len(history.workers) > 1:
         writer.add_remark(f"{len(history.workers)} workers start at the same time")
     for position, record in enumerate(history.records):
         if position in shown:
@@ -133,6 +166,8 @@ class _Writer:
         elif step.kind is WorkerFailpointKind.JOB_START:
             self._started_jobs.add((step.worker, step.subject))
             self.add(Role.CALL, f"starts job {step.subject!r}", step.worker, location)
+        elif step.kind is WorkerFailpointKind.JOB_FAILED:
+            self.add(Role.FAULT, f"job {step.subject!r} raises ConnectionError", step.worker)
         elif (step.worker, step.subject) in self._started_jobs:
             self.add(Role.RESULT, f"completes job {step.subject!r}", step.worker)
         else:
@@ -155,6 +190,8 @@ class _Writer:
                 self.add(Role.FAULT, f"receives {number.name}", worker)
             case OrphansKilled(worker) | Disconnected(worker) | Prolonged(worker):
                 self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
+            case Overwrote(worker, job):
+                self.add(Role.NOTE, f"the stored result of job {job!r} has changed", worker)
             case ThreadDied(worker, error_type, stack):
                 self.add(Role.CALL, f"a thread dies of {error_type}", worker, innermost(stack))
             case Exited(worker, status) if self._is_notable(record):

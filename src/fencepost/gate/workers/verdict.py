@@ -12,16 +12,21 @@ from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
+    EarlyRetry,
     JobForgotten,
     JobLost,
     JobNotReleased,
     Problem,
+    ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
     WorkerStalled,
 )
+from fencepost.gate.workers.history import History
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
+from fencepost.gate.workers.stale_writes import pause_and_watch
 from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
@@ -35,19 +40,32 @@ CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
 
 
 def check_event(
-    target: WorkerTarget, baseline: Baseline, directory: Path, event: WorkerEvent, part: str
+    target: WorkerTarget,
+    baseline: Baseline,
+    directory: Path,
+    event: WorkerEvent,
+    part: str,
+    failing: Failing | None = None,
+    *,
+    brief: bool = False,
 ) -> Evidence | None:
     """Inject the event at the failpoint named ``part``. Return the evidence for a problem, or None if there is none.
 
-    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
+    ``directory`` is an unused scratch directory. With ``brief``, a pause ends before any lease. Raise ``Unsupported``
+    if there can be no verdict.
     """
     if part == UNSEEN_STORAGE:
         raise Unsupported(messages.DRIVER_NOT_SEEN)
     guarantee = target.config.guarantees[event]
+    follows_fetch = event is WorkerEvent.HELD_UP and part in baseline.fetches
 
     def check(directory: Path, *, looks_for_stall: bool) -> Evidence | None:
         with start_run(target, directory, FEW_JOBS, guarantee, baseline.traits) as run:
-            return _EventCheck(run, event, run.start_paused(event, part), looks_for_stall=looks_for_stall).run()
+            if failing:
+                run.fail(failing)
+            worker = run.start_paused(event, part)
+            fault = Fault(event, worker.failpoint, is_brief=brief, follows_fetch=follows_fetch)
+            return _EventCheck(run, fault, worker, looks_for_stall=looks_for_stall).run()
 
     evidence = check(directory, looks_for_stall=True)
     if evidence and isinstance(evidence.problem, WorkerStalled) and _stalls_anyway(target, baseline, directory):
@@ -112,31 +130,32 @@ def _crash_of(run: WorkerRun, worker: psutil.Popen) -> WorkerCrashed | None:
 class _EventCheck:
     """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
 
-    def __init__(self, run: WorkerRun, event: WorkerEvent, worker: PausedWorker, *, looks_for_stall: bool) -> None:
+    def __init__(self, run: WorkerRun, fault: Fault, worker: PausedWorker, *, looks_for_stall: bool) -> None:
         self._run = run
-        self._event = event
+        self._fault = fault
         self._worker = worker
         self._config = run.target.config
         self._delay: SlowShutdown | JobNotReleased | JobForgotten | None = None
         self._loss: JobLost | None = None
         self._looks_for_stall = looks_for_stall
         self._stall: Evidence | None = None
-        self._fault = Fault(event, worker.failpoint)
+        self._stale_action: ResultOverwritten | EarlyRetry | None = None
 
     def run(self) -> Evidence | None:
         """Run the check to its end, and return the evidence for its most severe problem."""
         self._inject()
+        self._run.wait_for_retry()
         if self._run.owed_job() and not self._run.duplicated_job():
             self._allow_second_lease()
         return (
             _evidence(self._run, (self._loss, self._run.duplicated_job()), self._fault)
             or self._stall
-            or _evidence(self._run, (self._delay, self._run.leftover()), self._fault)
+            or _evidence(self._run, (self._delay, self._stale_action, self._run.leftover()), self._fault)
         )
 
     def _inject(self) -> None:
         deployment = self._run.deployment
-        match self._event:
+        match self._fault.event:
             case WorkerEvent.KILLED:
                 worker_events.kill_worker(deployment, self._worker, self._config.lease_s)
             case WorkerEvent.STOPPED:
@@ -144,13 +163,13 @@ class _EventCheck:
             case WorkerEvent.LIMITED:
                 worker_events.exceed_time_limit(deployment, self._worker, self._config.lease_s)
             case WorkerEvent.HELD_UP:
-                worker_events.pause_worker(deployment, self._worker, self._config.lease_s)
+                self._pause()
             case WorkerEvent.UNANSWERED:
                 self._disconnect()
             case WorkerEvent.SLOW:
                 raise ValueError("a slow job has a check of its own")
             case _:
-                assert_never(self._event)
+                assert_never(self._fault.event)
 
     def _stop(self) -> None:
         """Ask the worker to stop. It must exit in time, and leave no job waiting for its lease to expire."""
@@ -159,6 +178,19 @@ class _EventCheck:
             self._delay = SlowShutdown(worker_events.STOP_GRACE_S)
         elif job := self._run.wait_for_owed_jobs():
             self._delay = JobNotReleased(job)
+
+    def _pause(self) -> None:
+        """Suspend the worker while another one runs. It must not act on what it knew before."""
+        run = self._run
+        if not self._fault.is_brief:
+            self._stale_action = pause_and_watch(run, self._worker)
+            return
+        worker_events.pause_briefly(run.deployment, self._worker, run.traits.settle_s)
+        run.deployment.wait(worker_events.BRIEF_S)
+        if run.failing:
+            delay_s = History(run.deployment.history.read()).delay_of_retry_by_first_worker(run.failing.job)
+            self._stale_action = None if delay_s is None else EarlyRetry(run.failing.job, delay_s)
+        run.deployment.settle()
 
     def _disconnect(self) -> None:
         """Break the connection. Until it exits, the worker must keep taking jobs: nothing else would replace it."""
@@ -187,7 +219,7 @@ class _EventCheck:
         if self._worker.process.poll() is None:  # its heartbeat may be what keeps others from taking the job
             worker_events.kill_worker(run.deployment, self._worker, self._config.lease_s)
             self._delay = JobForgotten(job)
-        if run.incomplete_job() and run.clock.moves_storage and not run.duplicated_job():
+        if run.owed_job() and run.clock.moves_storage and not run.duplicated_job():
             self._loss = JobLost(job)
 
 

@@ -22,6 +22,7 @@ Query = Callable[[str], Sequence[tuple[Any, ...]]]
 """Executes one statement in autocommit mode, and returns its rows."""
 
 INSUFFICIENT_PRIVILEGE = "42501"
+OBJECT_IN_USE = "55006"
 _LIBPQ_DRIVERS = ("psycopg2", "psycopg")
 _PG8000_TLS = {"disable": False, "allow": None, "prefer": None, "require": True}
 _ESCAPES = str.maketrans(

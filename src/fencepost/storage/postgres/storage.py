@@ -27,7 +27,7 @@ from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.postgres.backend import PostgresBackend
 from fencepost.storage.postgres.clock import PostgresClock
-from fencepost.storage.postgres.connection import Query
+from fencepost.storage.postgres.connection import OBJECT_IN_USE, Query, QueryFailed
 from fencepost.storage.postgres.external_server import external_server
 from fencepost.storage.postgres.faults import connection_faults
 from fencepost.storage.postgres.interceptor import PostgresInterceptor, is_driver_return
@@ -139,8 +139,17 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         if schema not in self._templates:
             self._disconnect()  # a database cannot be copied while it has sessions
             name = self.databases.name_for(directory)
-            self._templates[schema] = f"{name}_{len(self._templates)}"
-            self.databases.create(self._templates[schema], template=name)
+            template = f"{name}_{len(self._templates)}"
+            try:
+                self.databases.create(template, template=name)
+            except QueryFailed as error:
+                if error.sqlstate != OBJECT_IN_USE:
+                    raise
+                raise ConfigError(
+                    "cannot copy the database after a change to its schema, because a connection stays open; "
+                    "define close(handle), and close the connection there"
+                ) from None
+            self._templates[schema] = template
         return read_snapshot(self._connection(directory), schema)
 
     def restore(self, directory: Path, snapshot: PostgresSnapshot | None, *, in_use: bool = False) -> None:

@@ -46,6 +46,11 @@ def loses_only_names(disk: SimulatedDisk, cutoffs: Cutoffs, files: DirectorySnap
     return bool(writes) and all(isinstance(write, NameWrite) for write in writes)
 
 
+def loses_names(disk: SimulatedDisk, cutoffs: Cutoffs) -> bool:
+    """Return whether any change to a directory is lost."""
+    return any(isinstance(write, NameWrite) for write in disk.lost_writes(cutoffs))
+
+
 def _describe_names(disk: SimulatedDisk, write: NameWrite) -> str:
     added = [name for name, file in write.updates.items() if file is not None]
     removed = [name for name, file in write.updates.items() if file is None]

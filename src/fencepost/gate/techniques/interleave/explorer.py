@@ -2,7 +2,7 @@
 
 import contextlib
 from collections import deque
-from collections.abc import Generator, Hashable, Iterable, Iterator
+from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice, product
@@ -13,6 +13,7 @@ from fencepost.gate.engine.trial import failpoints_of
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.techniques.interleave.findings import confirm_and_shrink, is_beyond_the_model, new_independence
 from fencepost.gate.techniques.interleave.races import Race, digest
+from fencepost.gate.techniques.interleave.removed_locks import steps_before_removal
 from fencepost.gate.techniques.interleave.trials import (
     Hosting,
     ScheduleFailed,
@@ -23,8 +24,9 @@ from fencepost.gate.techniques.interleave.trials import (
 )
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Step
 from fencepost.schedules.footprints import Footprint, Space, conflict
+from fencepost.schedules.recall import Recall
 from fencepost.schedules.search import Search
-from fencepost.schedules.strategies import Chooser, sampled
+from fencepost.schedules.strategies import Chooser, Run, sampled
 
 SCHEDULES_PER_TURN = 8  # enough for most pairs, and most bugs show in the second schedule
 MAX_SAMPLED_SCHEDULES = 24
@@ -37,6 +39,8 @@ class Limits:
 
     schedules: int
     preemptions: int | None = None
+    plan: Callable[[Run], Iterator[Execution]] | None = None
+    """Runs a few chosen schedules in place of a search."""
 
 
 class Explorer:
@@ -52,6 +56,8 @@ class Explorer:
         """The digests of the scenarios whose call is not one atomic step to other actors."""
         self.divisible: set[str] = set()
         """Those of the scenarios whose call uses separate data in separate steps, which a pair may not expose."""
+        self.removes_lock: set[str] = set()
+        """Those of the scenarios whose call deletes a file that it has locked."""
         self._context = context
         self._session = context.session
         self._needs_processes = not context.may_use_threads
@@ -120,7 +126,20 @@ class Explorer:
         yield from self._search_once(trials, limits, explored)
 
     def _search_once(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Generator[None]:
-        run = partial(self._run, trials, explored)
+        recall = Recall()
+
+        def run(choose: Chooser) -> Execution:
+            if known := recall.find(choose):
+                self.schedules += 1  # the budgets limit how much is explored, whatever that costs
+                return known
+            execution = self._run(trials, explored, choose)
+            recall.add(execution)
+            return execution
+
+        if limits.plan:
+            for _ in islice(limits.plan(run), limits.schedules):
+                yield
+            return
         search = Search(run, new_independence(), budget=limits.schedules, max_preemptions=limits.preemptions)
         try:
             for _ in search:
@@ -141,6 +160,8 @@ class Explorer:
             self.overtaken.add(explored.scenario)
         if not explored.schedules and _is_divisible(execution):
             self.divisible.add(explored.scenario)
+        if not explored.schedules and steps_before_removal(execution) is not None:
+            self.removes_lock.add(explored.scenario)
         first, *others = actor_logs(execution)
         if first.failpoints:
             count_schedule(context, trials.race.scenario.call, sum(len(other.operations) for other in others))

@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice, tee
 
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.exploration import SHORT, operation_parts
+from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.round_robin import round_robin
+from fencepost.gate.results import SHORT
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.interleave.explorer import Explorer, Limits
 from fencepost.gate.techniques.interleave.races import Race, Races, digest
+from fencepost.gate.techniques.interleave.removed_locks import around_removal
 from fencepost.gate.techniques.interleave.tasks import race_tasks
 from fencepost.gate.techniques.interleave.trials import ThreadsDiffer
 from fencepost.gate.techniques.rivals import draw_rivals
@@ -33,6 +35,7 @@ SCHEDULES_OF_ALL_TRIPLES = 60
 
 MIN_SCHEDULES = 24  # of a race, at any effort
 PREEMPTIONS_OF_TRIPLES = 2
+TRIPLES_WITH_REMOVED_LOCK = 3
 
 
 class Interleave(ScenarioTechnique):
@@ -89,6 +92,7 @@ class _Stages:
 
     def run(self, explorer: Explorer) -> None:
         self._explore_pairs(explorer)
+        self._explore_removed_locks(explorer)
         race_tasks(self._context, [races.scenario for races in self._prepared])
         if not self._context.target.defines(WAIT):  # that function ages stored data, but not what a call has read
             self._explore_expiries(explorer)
@@ -117,6 +121,14 @@ class _Stages:
         explored = list(done)
         others = round_robin(races.pairs() for races in self._set_up(self._scenarios))
         _explore_until(explorer, end, (race for race in others if race not in explored), Limits(schedules))
+
+    def _explore_removed_locks(self, explorer: Explorer) -> None:
+        self._context.coverage.stage = "lock files that are deleted"
+        triples = round_robin(
+            races.triples() for races in self._prepared if digest(races.scenario) in explorer.removes_lock
+        )
+        limits = Limits(SCHEDULES_PER_SEQUENCE, plan=around_removal)
+        explorer.explore(islice(triples, TRIPLES_WITH_REMOVED_LOCK), limits)
 
     def _explore_expiries(self, explorer: Explorer) -> None:
         self._context.coverage.stage = "expiring leases"

@@ -111,8 +111,12 @@ def _check(trial: Trial, execution: Execution) -> None:
     operations = [operation for actor in actors for operation in actor.operations]
     if execution.deadlocked:
         raise _deadlock(trial, execution, operations)
-    trial.check_race(FaultEvent(Scheduled(turns_of(execution)), operations[0], tuple(operations[1:])))
+    trial.check_race(FaultEvent(_fault(trial, execution), operations[0], tuple(operations[1:])))
     trial.check_final_state()
+
+
+def _fault(trial: Trial, execution: Execution) -> Scheduled:
+    return Scheduled(turns_of(execution, trial.session.storage.kind))
 
 
 def _deadlock(trial: Trial, execution: Execution, operations: Sequence[Operation]) -> Violation:
@@ -124,5 +128,5 @@ def _deadlock(trial: Trial, execution: Execution, operations: Sequence[Operation
         stuck.append(replace(last, result=INDETERMINATE))
         reached += [*returned, stuck[-1]]
     first, *rivals = sorted(reached, key=lambda operation: operation.client)
-    trial.record_unchecked(FaultEvent(Scheduled(turns_of(execution)), first, tuple(rivals)))
+    trial.record_unchecked(FaultEvent(_fault(trial, execution), first, tuple(rivals)))
     return trial.violation(Deadlock(tuple(stuck)))

@@ -15,10 +15,11 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.client_processes import Client, as_made_by
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.exploration import SHORT, operation_parts
+from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.tasks import TaskOutcome, TaskPlan
 from fencepost.gate.reproducer.faults import ForkEnds, TaskCancelled
 from fencepost.gate.reproducer.holders import KilledAt
+from fencepost.gate.results import SHORT
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique

@@ -120,7 +120,9 @@ class _Explorer:
             if execution.deadlocked:
                 raise Inconclusive("a call waits for a lock that another handle holds")
             operation, *rivals = (each for log in actor_logs(execution) for each in log.operations)
-            trial.check_race(FaultEvent(Scheduled(turns_of(execution)), operation, tuple(rivals)))
+            trial.check_race(
+                FaultEvent(Scheduled(turns_of(execution, trial.session.storage.kind)), operation, tuple(rivals))
+            )
             trial.follow(probes)
         return execution
 

@@ -1,0 +1,80 @@
+"""Makes a reproducer say whether it has shown its bug, by running its steps within ``fencepost.confirm_bug``."""
+
+import ast
+from collections.abc import Sequence
+
+from fencepost.gate.reproducer.dependencies import Import, is_main_guard
+from fencepost.gate.reproducer.draft import Draft
+from fencepost.gate.reproducer.expectation import EXPECTED, Ending, Expectation, Printed, Thrown
+from fencepost.gate.reproducer.lines import indented, parse
+from fencepost.program.data_files import DATABASE_NAME
+
+TOOL = "confirm_bug"
+COMMENT = "# Exit with status 1 if the outcomes are those of the bug."
+
+
+def with_self_check(code: Sequence[str], draft: Draft) -> list[str]:
+    """Return the ``code`` of a draft with the self-check. Lines that are no program are left as they are."""
+    try:
+        statements = parse(code).body
+    except (SyntaxError, ValueError):
+        return list(code)
+    imports = _leading_imports(statements)
+    if len(imports) in (0, len(statements)):  # the bug may be in the import itself
+        return list(code)
+
+    header = _with_statement(draft)
+    if is_main_guard(statements[-1]):
+        start = statements[-1].lineno
+        steps = indented([*header, *code[start:]])  # the call of ``main`` is indented once already
+    else:
+        start = (imports[-1].end_lineno or 0) + 1
+        steps = [*header, *indented(code[start:])]
+    return [*_with_import(code[:start], imports), *steps]
+
+
+def _leading_imports(statements: Sequence[ast.stmt]) -> list[Import]:
+    imports = []
+    for statement in statements:
+        if not isinstance(statement, Import):
+            break
+        imports.append(statement)
+    return imports
+
+
+def _with_import(lines: Sequence[str], imports: Sequence[Import]) -> list[str]:
+    """Add the tool to the names that come from ``fencepost``, or else import it before the other tools."""
+    for statement in imports:
+        is_one_line = statement.lineno == statement.end_lineno
+        if isinstance(statement, ast.ImportFrom) and statement.module == "fencepost" and is_one_line:
+            names = sorted([TOOL, *map(ast.unparse, statement.names)])
+            index = statement.lineno - 1
+            return [*lines[:index], f"from fencepost import {', '.join(names)}", *lines[index + 1 :]]
+    tools = [each for each in imports if isinstance(each, ast.ImportFrom) and str(each.module).startswith("fencepost")]
+    end = tools[0].lineno - 1 if tools else imports[-1].end_lineno or 0
+    return [*lines[:end], f"from fencepost import {TOOL}", *lines[end:]]
+
+
+def _with_statement(draft: Draft) -> list[str]:
+    if draft.expectation is None:
+        return [f"with {TOOL}():  # this program cannot tell whether the bug is there"]
+    arguments = [f"{name}={value!r}" for name, value in _arguments(draft, draft.expectation).items() if value]
+    return [COMMENT, f"with {TOOL}({', '.join(arguments)}):"]
+
+
+def _arguments(draft: Draft, expectation: Expectation) -> dict[str, object]:
+    printed = [
+        outcome for outcome in expectation.outcomes if isinstance(outcome, Printed) and outcome.label != EXPECTED
+    ]
+    thrown = [outcome for outcome in expectation.outcomes if isinstance(outcome, Thrown)]
+    values = [outcome.value for outcome in printed if outcome.value]
+    file_name = draft.file_name or DATABASE_NAME  # a result may name the file, which was another one in the check
+    return {
+        "prints": [(each.label, each.value.replace(DATABASE_NAME, file_name)) for each in printed],
+        "raises": [(outcome.label, *outcome.names) for outcome in thrown],
+        "hangs": expectation.ending is Ending.HANGS,
+        "exits": expectation.ending is Ending.EXITS,
+        "generated": {label: list(places) for label, places in expectation.generated_by_label.items()},
+        "raw": not draft.normalizes and bool(values),
+        "correct": expectation.mistakable_values,
+    }

@@ -1,0 +1,47 @@
+"""The check in which jobs wait for longer than a lease before any worker starts, as they do in a long queue."""
+
+from pathlib import Path
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.events import TOGETHER
+from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.findings import JobDuplicated, JobLost
+from fencepost.gate.workers.retries import wait_for_recovery
+from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, new_directory, start_run
+from fencepost.gate.workers.target import WorkerTarget
+
+
+def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
+    """Start a second worker while the first is in a job that has waited. That job must not look abandoned.
+
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
+    """
+    evidence = _run(target, baseline, directory, backlog_s=target.config.lease_s)
+    if evidence is None or not isinstance(evidence.problem, JobDuplicated):
+        return evidence
+    # If the job is duplicated without waiting as well, the backlog is not the cause. That is for ``slow`` to report.
+    return None if _run(target, baseline, new_directory(directory), backlog_s=0) else evidence
+
+
+def _run(target: WorkerTarget, baseline: Baseline, directory: Path, backlog_s: float) -> Evidence | None:
+    job = baseline.first_job
+    with start_run(target, directory, FEW_JOBS, target.config.guarantees[TOGETHER], baseline.traits) as run:
+        if not run.clock.moves_storage:
+            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        deployment = run.deployment
+        run.age_jobs(backlog_s)
+        worker = deployment.start_paused(baseline.first_start, run.traits.usual_s + RECOVERY_S, job_s=0)
+        if worker is not None:
+            deployment.prolong_job(worker)
+            deployment.start_worker()
+            has_restarted = deployment.wait(min(run.traits.settle_s, RECOVERY_S), lambda: deployment.starts[job] > 1)
+            deployment.resume(worker.failpoint)
+            attempts = 2 if has_restarted else 1
+            deployment.wait(run.traits.settle_s, lambda: deployment.completions[job] >= attempts)
+            deployment.settle()
+        if duplicate := run.repeated_job():
+            return run.evidence(duplicate, fault=None)
+        lost_job = wait_for_recovery(run)
+        return run.evidence(JobLost(lost_job), fault=None) if lost_job else None

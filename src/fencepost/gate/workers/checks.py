@@ -1,0 +1,68 @@
+"""The checks of a whole worker, and the trials that each consists of. Most have one trial, at one failpoint."""
+
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from fencepost.gate.results import Check
+from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
+from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
+from fencepost.gate.workers.retries import Retries
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.gate.workers.verdict import check_event
+from fencepost.program.worker_events import BRIEF_S
+
+Trial = Callable[[Path], Evidence | None]
+"""Takes an unused scratch directory, and returns the evidence for a problem, if any. It may raise ``Unsupported``."""
+
+TOGETHER_PART = "1"
+BACKLOG = "backlog"
+FIRST_ATTEMPT = "the first attempt"
+EVERY_ATTEMPT = "every attempt"
+FAILED_JOB = "a failed job"
+"""This part stands for several failpoints, which are known only once a job has failed."""
+
+
+def parts_by_technique(baseline: Baseline) -> dict[str, list[str]]:
+    """Return the parts that run by default."""
+    parts = {event.value: baseline.parts(event) for event in WorkerEvent}
+    for event in (WorkerEvent.KILLED, WorkerEvent.HELD_UP):
+        parts[event].append(FAILED_JOB)
+    return parts | {RAISED: [EVERY_ATTEMPT, FIRST_ATTEMPT], TOGETHER: [TOGETHER_PART, BACKLOG]}
+
+
+def has_failing_job(check: Check) -> bool:
+    return check.technique == RAISED or check.part == FAILED_JOB
+
+
+def trials_at_failpoint(target: WorkerTarget, baseline: Baseline, event: WorkerEvent, part: str) -> list[Trial]:
+    """Return the trials of an event. A read can go stale in two ways: its job has been started, or finished."""
+    trial = partial(check_event, target, baseline, event=event, part=part)
+    if event is WorkerEvent.HELD_UP and part in baseline.fetches:
+        return [trial, partial(trial, brief=True)]
+    return [trial]
+
+
+def trials_with_failing_job(target: WorkerTarget, baseline: Baseline, retries: Retries, check: Check) -> list[Trial]:
+    """Return the trials of a check for which ``has_failing_job`` is true."""
+    if check.part == EVERY_ATTEMPT:
+        return [lambda _directory: retries.evidence]
+    if check.part == FIRST_ATTEMPT:
+        return [partial(check_first_attempt, target, baseline, retries)]
+
+    event = WorkerEvent(check.technique)
+    inject = partial(check_event, target, baseline, event=event)
+    trials: list[Trial] = []
+    for failpoint in retries.failpoints:
+        # A kill after a read leaves the same storage as an earlier kill.
+        if failpoint.follows_write or event is WorkerEvent.HELD_UP:
+            failing = retries.failing(failpoint.failures, failpoint.earlier_backoffs_s)
+            trials.append(partial(inject, part=failpoint.name, failing=failing))
+    if event is WorkerEvent.KILLED:
+        return trials
+    trials.append(partial(inject, part=baseline.first_start, failing=retries.failing(1)))  # it fails once it resumes
+    if retries.first_delay_s > 2 * BRIEF_S:
+        trials += [partial(check_stale_fetch, target, baseline, retries, fetch=fetch) for fetch in baseline.fetches]
+    return trials

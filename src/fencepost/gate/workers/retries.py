@@ -1,0 +1,194 @@
+"""Runs a worker whose first job always raises, to learn how it retries, and which code only a failure reaches.
+
+Queues differ in what they do with such a job, and most choices are correct: never retry, retry a few times and then
+keep a dead letter or drop the job, or retry forever. So the checks in ``failed_jobs`` compare a run that has a second
+fault with this one. This run is judged only by what happens to the other job.
+"""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.baseline import Baseline, Code
+from fencepost.gate.workers.events import RAISED
+from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
+from fencepost.gate.workers.findings import JobBlocked, JobLost
+from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
+from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, WorkerRun, start_run
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.program.deployment import ReachedFailpoint
+from fencepost.program.worker_protocol import WorkerFailpointKind
+
+MAX_ATTEMPTS = 6  # a queue that makes this many counts as one that never gives up
+MAX_FAILPOINTS = 6  # after each failure
+SHORT_BACKOFF_S = 60  # the first leap is short, because a job may also have a deadline
+LONG_BACKOFF_S = 3600
+
+
+@dataclass(frozen=True)
+class HandlerFailpoint:
+    """A failpoint in the code that handles a failure, or that moves a job whose retry is due."""
+
+    name: str
+    failures: int
+    """How many attempts have failed by then."""
+    follows_write: bool
+    earlier_backoffs_s: tuple[float, ...]
+
+
+@dataclass(frozen=True)
+class Retries:
+    """What a worker does with a job that always fails. It can be pickled."""
+
+    job: str
+    attempts: int
+    gives_up: bool
+    backoff_s: float
+    """As in ``Failing``."""
+    first_delay_s: float
+    """The time from the first attempt to the second, if there is one."""
+    dead_words: frozenset[StoredWord] | None
+    """As in ``Failing``; None if no row names the job in the end."""
+    failpoints: tuple[HandlerFailpoint, ...]
+    evidence: Evidence | None
+
+    def failing(self, times: int, earlier_backoffs_s: tuple[float, ...] = ()) -> Failing:
+        """Return the plan for a run in which this many attempts fail, and a second fault may cost one more."""
+        attempts_left = self.attempts - times if self.gives_up else MAX_ATTEMPTS
+        if attempts_left > 1:
+            fate = Fate.RETRY
+        elif self.dead_words is not None:
+            fate = Fate.DEAD_LETTER
+        else:
+            fate = Fate.RETRY if attempts_left else Fate.NOTHING
+        return Failing(self.job, times, fate, self.backoff_s, earlier_backoffs_s, self.dead_words or frozenset())
+
+
+def observe_retries(target: WorkerTarget, baseline: Baseline, directory: Path) -> Retries:
+    """Let every attempt at the first job fail. ``directory`` is an unused scratch directory."""
+    job = baseline.first_job
+    with start_run(target, directory, FEW_JOBS, target.config.guarantees[RAISED], baseline.traits) as run:
+        run.fail(Failing(job, ALWAYS, Fate.NOTHING))
+        observer = _Observer(run, baseline)
+        gives_up = observer.run_out_of_attempts()
+        attempts = run.deployment.failures[job]
+        if attempts == 0:
+            raise Unsupported(messages.FAILPOINT_NOT_REACHED)
+        dead_letter = rows_naming(job, target.rows()) if gives_up else set()
+        return Retries(
+            job=job,
+            attempts=attempts,
+            gives_up=gives_up,
+            backoff_s=max(observer.backoffs_s, default=0),
+            first_delay_s=observer.first_delay_s,
+            dead_words=frozenset(words_in(dead_letter)) if dead_letter else None,
+            failpoints=tuple(observer.failpoints),
+            evidence=_judge_other_job(run, job, gives_up=gives_up),
+        )
+
+
+def _judge_other_job(run: WorkerRun, failing_job: str, *, gives_up: bool) -> Evidence | None:
+    waiting_job = run.owed_job()
+    blocked = run.evidence(JobBlocked(waiting_job), fault=None) if waiting_job and not gives_up else None
+    run.deployment.fail(failing_job, times=0)
+    if lost_job := wait_for_recovery(run):
+        return run.evidence(JobLost(lost_job), fault=None)
+    duplicate = run.duplicated_job()
+    return run.evidence(duplicate, fault=None) if duplicate else blocked
+
+
+def wait_for_recovery(run: WorkerRun) -> str | None:
+    """Start a worker after each of two leases, while a job is owed. Return a job that does not complete even so."""
+    for _ in range(2):
+        if run.owed_job():
+            run.deployment.start_successor(run.target.config.lease_s)
+    job = run.wait_for_owed_jobs()
+    if job and not run.clock.moves_storage:
+        raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+    return job
+
+
+class _Observer:
+    """Drives a run from one attempt to the next, and records the failpoints that the baseline has not reached."""
+
+    def __init__(self, run: WorkerRun, baseline: Baseline) -> None:
+        self.failpoints: list[HandlerFailpoint] = []
+        self.backoffs_s: list[float] = []
+        self._run = run
+        self._job = baseline.first_job
+        self._known_code = set(baseline.code)
+        self._rows = run.target.rows()
+        self._start_times: list[float] = []
+        run.deployment.board.reports_statements = True
+        self._first_worker: psutil.Popen = run.deployment.start_worker()
+        self._worker = self._first_worker
+
+    @property
+    def first_delay_s(self) -> float:
+        return self._start_times[1] - self._start_times[0] if len(self._start_times) > 1 else 0
+
+    def run_out_of_attempts(self) -> bool:
+        """Return True once no further attempt comes, or False after ``MAX_ATTEMPTS``."""
+        run = self._run
+        while run.deployment.failures[self._job] < MAX_ATTEMPTS:
+            if not self._await_attempt():
+                return True
+        run.deployment.wait(run.traits.settle_s, lambda: run.owed_job() is None)
+        return False
+
+    def _await_attempt(self) -> bool:
+        run = self._run
+        failures = run.deployment.failures[self._job]
+        lease_s = run.target.config.lease_s
+        # Once a back-off has proved to be long, only let the worker finish what it is doing before the next leap.
+        is_known_to_wait = bool(self.backoffs_s) and not run.traits.has_long_jobs
+        if self._fails_again(failures, QUIET_S if is_known_to_wait else run.traits.settle_s):
+            return True
+        for backoff_s in (min(lease_s, SHORT_BACKOFF_S), max(lease_s, LONG_BACKOFF_S)):
+            run.clock.leap(backoff_s)
+            self.backoffs_s.append(backoff_s)
+            if self._fails_again(failures, run.traits.settle_s):
+                return True
+        del self.backoffs_s[-2:]  # they have brought no attempt
+        return False
+
+    def _fails_again(self, failures: int, timeout_s: float) -> bool:
+        """Wait for another failure. If the worker exits, start a new one at once, as a supervisor would."""
+        deployment = self._run.deployment
+
+        def has_failed() -> bool:
+            return deployment.failures[self._job] > failures
+
+        deployment.wait(timeout_s, lambda: has_failed() or self._worker.poll() is not None, self._record)
+        if not has_failed() and self._worker.poll() is not None:
+            if self._run.traits.import_sets_up:
+                raise Unsupported(messages.CANNOT_RESTART)
+            self._worker = deployment.start_worker()
+            deployment.wait(self._run.traits.settle_s, has_failed, self._record)
+        return has_failed()
+
+    def _record(self, reached: ReachedFailpoint) -> None:
+        report = reached.report
+        if reached.is_doomed:
+            self._start_times.append(self._run.clock.poll())
+        # A check can pause only the first worker.
+        if report.kind is not WorkerFailpointKind.STATEMENT or self._worker is not self._first_worker:
+            return
+        recorded = [failpoint for failpoint in self.failpoints if failpoint.failures == reached.failures]
+        is_new = Code.of(report) not in self._known_code and len(recorded) < MAX_FAILPOINTS
+        # Failures may be stored by the same code as successes, and that deserves a fault, too.
+        needs_write = reached.failures == 1 and not any(failpoint.follows_write for failpoint in recorded)
+        if reached.occurrence > MAX_FAILPOINTS and not is_new:  # the worker is polling
+            return
+        self._known_code.add(Code.of(report))
+        rows = self._run.target.rows()
+        follows_write = rows != self._rows
+        self._rows = rows
+        if reached.failures and not report.is_implicit and (is_new or (needs_write and follows_write)):
+            self.failpoints.append(
+                HandlerFailpoint(reached.name, reached.failures, follows_write, tuple(self.backoffs_s))
+            )

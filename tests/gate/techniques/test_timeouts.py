@@ -1,0 +1,54 @@
+"""``blocked[timeouts]`` finds the lock errors of SQLite that come at once, whatever the timeout is."""
+
+import pytest
+
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Status
+from tests.gate.techniques.support import assert_passed, check_source, replace_once
+
+TIMEOUTS = Check("blocked", "timeouts", seed=1)
+COUNTER = """
+import sqlite3
+import fencepost
+
+def open(path):
+    con = sqlite3.connect(path, timeout=60, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS n")
+    return con
+
+def add(con):
+    with con:
+        con.execute("BEGIN IMMEDIATE")
+        ((n,),) = con.execute("SELECT n FROM counter").fetchall()
+        con.execute("UPDATE counter SET n = ?", ((n + 1) % 3,))
+    return n
+"""
+UPGRADING_COUNTER = replace_once(COUNTER, "BEGIN IMMEDIATE", "BEGIN")
+
+
+def test_a_transaction_that_begins_with_the_write_lock_waits(tmp_path):
+    assert_passed(check_source(tmp_path, COUNTER, TIMEOUTS))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "statement"),
+    [
+        pytest.param(UPGRADING_COUNTER, "UPDATE counter", id="upgrade"),
+        pytest.param(
+            replace_once(COUNTER, "    return con\n", "    con.execute('PRAGMA journal_mode = WAL')\n    return con\n"),
+            "journal_mode",
+            id="switch to WAL",
+        ),
+    ],
+)
+def test_an_error_that_ignores_the_timeout_is_reported_at_its_line(tmp_path, source, statement):
+    result = check_source(tmp_path, source, TIMEOUTS)
+    assert result.status is Status.FAILED
+    assert statement in source.splitlines()[result.finding.diagnostic.location.line - 1]
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+def test_callers_may_be_declared_to_expect_the_error(tmp_path):
+    source = replace_once(UPGRADING_COUNTER, "def add", "@fencepost.busy(sqlite3.OperationalError)\ndef add")
+    assert check_source(tmp_path, source, TIMEOUTS).status is not Status.FAILED
