@@ -5,7 +5,7 @@ from types import ModuleType
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.cli.drafting import draft_for
+from fencepost.cli.drafts.classes import drafts_for_class
 from tests.cli.errors import error_message
 from tests.cli.helpers import PLAIN_COMMAND, run
 
@@ -23,7 +23,6 @@ class Box:
         which = "max" if newest else "min"
         return self.con.execute(f"DELETE FROM box WHERE id = (SELECT {which}(id) FROM box) RETURNING text").fetchone()
     def broken(self): return self.con.execute("SELECT * FROM nowhere")
-    async def later(self): pass
     def call(self, function: type(sys)): pass
     def _own(self): pass
 """
@@ -49,8 +48,7 @@ def get(box, newest=(True, False)):
     return box.get(newest=newest, block=False)
 
 
-# These methods are not checked:
-# - later() is async; add an async operation for it by hand
+# These are not checked:
 # - call() has a parameter 'function' for which no example value can be generated
 # - broken() always raises OperationalError; check its arguments, and add any operation
 #   that must come before it
@@ -61,7 +59,7 @@ def get(box, newest=(True, False)):
 #     def get(store, add):
 #         return store.get(add.id)
 '''
-EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"
+EXPECTED_NAME = "expected MODULE or MODULE:CLASS as in an import, such as shop.orders or diskcache:Cache"
 WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
 
 
@@ -75,15 +73,9 @@ def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     process = draft(tmp_path, "box:Box")
     assert (process.returncode, process.stderr) == (0, "")
     assert (tmp_path / "check_box.py").read_text() == CHECK_BOX
-    assert process.stdout.startswith(
-        f"wrote check_box.py:\n\n{CHECK_BOX}\n"
-        "skipped methods:\n"
-        "  later() is async; add an async operation for it by hand\n"
-        "  call() has a parameter 'function' for which no example value can be generated\n"
-        "  broken() always raises OperationalError"
-    )
+    assert process.stdout.startswith(f"wrote check_box.py:\n\n{CHECK_BOX}\nresults without faults, by operation:\n")
     assert "  ('a',)               after put('a'), get(True)" in process.stdout
-    assert process.stdout.endswith(", and run: fencepost gate check_box.py\n")
+    assert process.stdout.endswith("lists 2 without an operation\n\nthen run: fencepost gate check_box.py\n")
 
 
 NOTES = """
@@ -118,7 +110,6 @@ def test_a_method_that_needs_a_generated_id_gets_it_from_another_operation(tmp_p
     assert f"def has(notes, add):\n    return notes.has({argument})\n" in source
     assert "def find(notes, word=('a', 'b')):" in source
     assert "# - fail() always raises KeyError" in source
-    assert "or name one after the operation whose result it needs" in process.stdout
 
 
 JOBS = """
@@ -164,10 +155,16 @@ def test_an_existing_file_is_not_overwritten(tmp_path):
         ),
         ("box:Nothing", "cannot import box:Nothing: AttributeError: module 'box' has no attribute 'Nothing'"),
         ("faulty:Box", "faulty.py:1: cannot import faulty:Box: ZeroDivisionError: division by zero"),
-        ("box.py:Box", f"invalid class name 'box.py:Box'; {EXPECTED_NAME}"),
-        ("src/box:Box", f"invalid class name 'src/box:Box'; {EXPECTED_NAME}"),
-        ("box", f"box is not a class; {EXPECTED_NAME}"),
-        ("json:dumps", f"json:dumps is not a class; {EXPECTED_NAME}"),
+        ("box.py:Box", f"invalid name 'box.py:Box'; {EXPECTED_NAME}"),
+        ("src/box:Box", f"invalid name 'src/box:Box'; {EXPECTED_NAME}"),
+        (
+            "box",
+            (
+                "no function of box takes a path or a connection, or finds one in a global variable;"
+                " name a class or a submodule, as in box:Store, or write a check file by hand"
+            ),
+        ),
+        ("json:dumps", f"json:dumps is neither a module nor a class; {EXPECTED_NAME}"),
         ("fractions:Fraction", f"Fraction() has no parameter for the path of its data; {WRITE_BY_HAND}"),
     ],
 )
@@ -194,7 +191,7 @@ def test_a_constructor_parameter_without_an_example_is_named():
         def __init__(self, path, backend: ModuleType): ...
 
     with pytest.raises(ConfigError) as raised:
-        draft_for(Store)
+        list(drafts_for_class(Store))
     problem = "Store() has a parameter 'backend' for which no example value can be generated"
     assert str(raised.value) == f"{problem}; {WRITE_BY_HAND}"
 
@@ -205,7 +202,7 @@ def test_a_required_timeout_is_passed_once():
         def get(self, timeout: float, score: float): ...
         def pop(self, *, block: bool): ...
 
-    assert draft_for(JobStore).operations == {
+    assert next(drafts_for_class(JobStore)).operations == {
         "get": "def get(job_store, score=(1.5, 2.5)):\n    return job_store.get(0, score)",
         "pop": "def pop(job_store):\n    return job_store.pop(block=False)",
     }
@@ -216,4 +213,4 @@ def test_the_name_of_the_handle_does_not_collide_with_a_parameter():
         def __init__(self, path): ...
         def add(self, tag: str): ...
 
-    assert draft_for(Tag).operations == {"add": "def add(tag_, tag=('a', 'b')):\n    return tag_.add(tag)"}
+    assert next(drafts_for_class(Tag)).operations == {"add": "def add(tag_, tag=('a', 'b')):\n    return tag_.add(tag)"}

@@ -31,6 +31,8 @@ class Topic(StrEnum):
     """A warning that limits what the verdict means, so the report shows it next to the verdict."""
     UNSEEN_DRIVER = "unseen driver"
     """The text is the name of a driver whose statements Fencepost cannot intercept."""
+    ESCAPED = "escaped"
+    """A draft of ``fencepost try`` reached outside of its storage."""
     INTERNAL_ERROR = "internal error"
     """The first line of the text says what Fencepost was doing, and the rest is a traceback."""
 
@@ -88,7 +90,7 @@ class Inbox:
         self._path = Path(path)
         self._file = os.fdopen(descriptor, "rb")
         self._partial_line = b""
-        self._received: list[Notice] = []
+        self.received: list[Notice] = []
 
     def close(self) -> None:
         self._file.close()
@@ -102,14 +104,14 @@ class Inbox:
         for line in lines:
             topic, text = json.loads(line)
             notice = Notice(Topic(topic), text)
-            if notice not in self._received:
-                self._received.append(notice)
+            if notice not in self.received:
+                self.received.append(notice)
                 new_notices.append(notice)
         return new_notices
 
     def texts(self, topic: Topic) -> list[str]:
         """Return the texts of all notices on a topic that ``receive`` has returned so far."""
-        return [notice.text for notice in self._received if notice.topic is topic]
+        return [notice.text for notice in self.received if notice.topic is topic]
 
 
 @contextlib.contextmanager

@@ -1,90 +1,122 @@
-"""``fencepost try MODULE:CLASS``: writes a first check file for a class, and shows what its operations return."""
+"""``fencepost try MODULE[:CLASS]``: writes a first check file, runs it once, and says what is left to fill in."""
 
+import contextlib
+import importlib
 import inspect
 import pkgutil
 import re
 import sys
+from collections.abc import Callable, Iterable
+from itertools import islice
 from pathlib import Path
-from typing import cast
+from types import ModuleType
+from typing import TypeVar
 
 from fencepost.base.errors import ConfigError
-from fencepost.cli.drafting import WRITE_BY_HAND, Draft, draft_for
+from fencepost.cli.drafts.classes import drafts_for_class
+from fencepost.cli.drafts.confinement import Confinement
+from fencepost.cli.drafts.draft import Draft
+from fencepost.cli.drafts.modules import drafts_for_module
+from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.repair import broken_draft, write_working_draft
+from fencepost.cli.drafts.workers import library_worker, runs_jobs, workers_for_class
 from fencepost.cli.in_process import guarded
-from fencepost.cli.linking import Linker
 from fencepost.cli.options import DraftOptions
-from fencepost.gate.engine.exploration import Exploration
-from fencepost.gate.inference.inferred import InferredModel
-from fencepost.gate.report.answers import answer_table, distinct_answers
-from fencepost.gate.report.draft import draft_lines, skipped_lines
-from fencepost.gate.runner.loading import loaded_target
+from fencepost.gate.report.draft import draft_lines, print_progress, worker_lines
+from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.target.source import import_error
+from fencepost.storage.guard.policy import Policy
 
-CLASS_NAME = re.compile(r"\w+(\.\w+)*(:\w+(\.\w+)*)?")
-EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"
+NAME = re.compile(r"\w+(\.\w+)*(:\w+(\.\w+)*)?")
+EXPECTED_NAME = "expected MODULE or MODULE:CLASS as in an import, such as shop.orders or diskcache:Cache"
+MAX_DRAFTS = 6  # each one that fails costs seconds
+
+T = TypeVar("T")
 
 
 def run(options: DraftOptions) -> int:
-    with guarded(options.policy):
-        cls = _import_class(options.class_name)
-        path = Path(f"check_{cls.__name__.lower()}.py")
+    name = options.name
+    if not NAME.fullmatch(name) or name.partition(":")[0].endswith(".py"):
+        raise ConfigError(f"invalid name {name!r}; {EXPECTED_NAME}")
+    sys.path.insert(0, "")  # the module may be in the current directory; the draft has to import it, too
+    sys.dont_write_bytecode = True
+    with guarded(options.policy) as inbox:
+        package = Package(name.partition(":")[0])
+        subject, workers = _examine(name, package)
+        title = subject.__name__ if isinstance(subject, type) else name.partition(":")[0].rpartition(".")[2]
+        path = Path(f"check_{title.lower()}.py")
         if path.exists():
             raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
-        draft = draft_for(cls)
-        return_values = _write_working_draft(draft, path, options.class_name)
-        print(*draft_lines(path, draft.source, draft.skipped, return_values), sep="\n")
+        if workers:
+            lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
+        else:
+            lines = _write_check_file(subject, path, package, Confinement(path, package, options.policy, inbox))
+        print(*lines, sep="\n")
     return 0
 
 
-def _import_class(name: str) -> type:
-    sys.path.insert(0, "")  # the module may be in the current directory; the draft has to import it, too
-    if not CLASS_NAME.fullmatch(name) or name.partition(":")[0].endswith(".py"):
-        raise ConfigError(f"invalid class name {name!r}; {EXPECTED_NAME}")
+def _examine(name: str, package: Package) -> tuple[type | ModuleType | None, list[str]]:
+    """Return the class or the module, and the sources of workers if it is a job queue."""
+    worker = library_worker(package)
+    if worker and (name == package.name or package.imports("django.db")):  # Django needs settings for an import
+        return None, [worker]
     try:
-        found = pkgutil.resolve_name(name)
+        found = _resolve(name)
     except (Exception, SystemExit) as error:  # noqa: BLE001 - an import can raise anything
         raise import_error(name, error) from None
-    if not inspect.isclass(found):
-        raise ConfigError(f"{name} is not a class; {EXPECTED_NAME}")
-    return found
+    if inspect.ismodule(found):
+        return found, []
+    if inspect.isclass(found):
+        return found, [worker] if worker and runs_jobs(found) else list(workers_for_class(found))
+    if worker := library_worker(Package(type(found).__module__)):  # such as the user's own Celery application
+        return None, [worker]
+    raise ConfigError(f"{name} is neither a module nor a class; {EXPECTED_NAME}")
 
 
-def _write_working_draft(draft: Draft, path: Path, class_name: str) -> list[str]:
-    """Write the draft, repairing or dropping its operations until it loads. Return its table of return values."""
-    linker = Linker(draft)
-    while draft.operations:
-        path.write_text(draft.source, encoding="utf-8")
+def _resolve(name: str) -> object:
+    try:
+        return pkgutil.resolve_name(name)
+    except AttributeError:
+        if ":" not in name:  # this may hide the reason why a submodule cannot be imported
+            with contextlib.suppress(ModuleNotFoundError):
+                importlib.import_module(name)
+        raise
+
+
+def _write_check_file(
+    subject: type | ModuleType | None, path: Path, package: Package, confinement: Confinement
+) -> list[str]:
+    assert subject is not None, "only a job queue is not imported"
+    drafts = list(drafts_for_class(subject) if isinstance(subject, type) else drafts_for_module(subject))
+    return _first_working(drafts, lambda draft: _write_draft(draft, path, package, confinement))
+
+
+def _write_draft(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
+    return_values = write_working_draft(draft, path, package, confinement)
+    left_out = len(draft.skipped) + len(draft.surplus)
+    return draft_lines(path, draft.source, left_out, return_values, draft.argument.remark)
+
+
+def _write_worker(source: str, path: Path, policy: Policy) -> list[str]:
+    """Write the file, and let its worker run a few jobs without faults."""
+    print_progress("starting the worker")
+    path.write_text(source, encoding="utf-8")
+    try:
+        with Runner(path, context=RunnerContext(policy=policy, capture_output=True)) as runner:
+            return worker_lines(path, source, len(runner.checks))
+    except BaseException as error:
+        path.unlink()
+        if isinstance(error, ConfigError):
+            raise broken_draft(error, path, source) from None
+        raise
+
+
+def _first_working(drafts: Iterable[T], write: Callable[[T], list[str]]) -> list[str]:
+    """Return the report on the first draft that works, or raise the error of the likeliest one."""
+    errors = []
+    for draft in islice(drafts, MAX_DRAFTS):
         try:
-            return_values = _run(path, linker)
+            return write(draft)
         except ConfigError as error:
-            path.unlink()
-            if error.function is None or error.function not in draft.operations:
-                # The message refers to lines of the file that was just deleted, so show its source.
-                details = [
-                    *error.program,
-                    f"# To continue, save this as {path} and fix it:",
-                    *draft.source.splitlines(),
-                ]
-                raise ConfigError(f"the generated check file does not work: {error}", details) from None
-            if not linker.try_next(error.function):
-                draft.skip(error.function, error.reason)
-        else:
-            if return_values is not None:
-                return return_values
-    raise ConfigError(
-        f"{class_name} has no public method that can be called automatically; {WRITE_BY_HAND}",
-        skipped_lines(draft.skipped),
-    )
-
-
-def _run(path: Path, linker: Linker) -> list[str] | None:
-    """Load the file, call its operations without faults, and tabulate their return values.
-
-    Return None if the linker has changed the draft. Raise ``ConfigError`` if an operation is unusable.
-    """
-    with loaded_target(path) as target:
-        lines = answer_table(distinct_answers(Exploration(target)))
-        model = cast(InferredModel, target.model)
-        if linker.revise(model.machine.steps_by_operation(model.operations)):
-            return None
-        model.require_useful_calls()
-    return lines
+            errors.append(error)
+    raise errors[0]

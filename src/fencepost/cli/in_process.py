@@ -12,14 +12,15 @@ from fencepost.storage.guard.policy import Policy
 
 
 @contextlib.contextmanager
-def guarded(policy: Policy) -> Iterator[None]:
+def guarded(policy: Policy) -> Iterator[Inbox]:
     """Install the guard. On exit, print its warnings, and raise ``ConfigError`` if it refused a connection."""
     with contextlib.closing(Inbox()) as inbox, changed_environment(inbox.environment):
         guard.install_permanently(policy)  # threads and atexit handlers of the user's code outlive this context
         try:
-            yield
+            yield inbox
         finally:
-            for notice in inbox.receive():
+            inbox.receive()
+            for notice in inbox.received:
                 if notice.is_for_user:
                     print_notice(notice)
             if refused_connections := inbox.texts(Topic.REFUSED):

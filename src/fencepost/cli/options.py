@@ -93,13 +93,13 @@ class ExplainOptions:
 class DraftOptions:
     """The options of ``fencepost try``."""
 
-    class_name: str
-    """``MODULE:CLASS``"""
+    name: str
+    """``MODULE`` or ``MODULE:CLASS``"""
     policy: Policy
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
-        return cls(class_name=arguments.name, policy=_policy(arguments))
+        return cls(name=arguments.name, policy=_policy(arguments))
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -167,7 +167,7 @@ def _add_explain_arguments(parser: Parser) -> None:
 
 
 def _add_draft_arguments(parser: Parser) -> None:
-    parser.add_argument("name", metavar="MODULE:CLASS", help="the class to check, e.g. diskcache:Cache")
+    parser.add_argument("name", metavar="MODULE[:CLASS]", help="what to check, e.g. diskcache:Cache, shop.orders or rq")
 
 
 def _add_file_argument(parser: Parser) -> None:
@@ -270,8 +270,9 @@ COMMANDS = (
         module="fencepost.cli.draft",
         add_arguments=_add_draft_arguments,
         make_options=DraftOptions.from_arguments,
-        help="generate a draft check file for a class",
-        description="Generate a draft check file for a class, and show what its methods return. No checks are run.",
+        help="generate a draft check file for a class, a module or a job queue",
+        description="Generate a draft check file for a class, a module of functions or a job queue, "
+        "and run it once without faults.",
         epilog="Exit status: 0 the draft was written, 2 it could not be written.",
     ),
     Command(

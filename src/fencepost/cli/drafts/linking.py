@@ -1,9 +1,9 @@
-"""For ``fencepost try``, finds the operation whose result a method needs, such as the id that ``add`` generates."""
+"""Finds the operation whose result a method needs, such as the id that ``add`` generates."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum
 
-from fencepost.cli.drafting import Draft, Link, Method
+from fencepost.cli.drafts.draft import Draft, Link, Method
 from fencepost.gate.inference.learned import LearnedStep
 from fencepost.model.base import Raised
 from fencepost.model.instances import Instance

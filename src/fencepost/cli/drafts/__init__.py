@@ -1,0 +1,5 @@
+"""Generates check files for ``fencepost try``.
+
+``classes``, ``modules`` and ``workers`` each propose drafts for one kind of code, the likeliest first. They only guess,
+from signatures and names. The command runs the drafts in that order, and keeps the first one that works.
+"""

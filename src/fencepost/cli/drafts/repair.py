@@ -1,0 +1,98 @@
+"""Runs a draft without faults, and repairs or drops its operations until it works."""
+
+import sys
+from pathlib import Path
+from typing import cast
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import counted
+from fencepost.cli.drafts.confinement import Confinement
+from fencepost.cli.drafts.draft import Draft
+from fencepost.cli.drafts.linking import Linker
+from fencepost.cli.drafts.package import Package
+from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.inference.inferred import InferredModel
+from fencepost.gate.inference.lock_recognition import find_lock
+from fencepost.gate.report.answers import answer_table, distinct_answers
+from fencepost.gate.report.draft import print_progress, skipped_lines
+from fencepost.gate.runner.loading import loaded_target
+
+
+def write_working_draft(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
+    """Write the draft, and return its table of return values. If it cannot work, remove it and raise an error."""
+    try:
+        return _repair_until_it_works(draft, path, package, confinement)
+    except BaseException:
+        path.unlink(missing_ok=True)
+        raise
+
+
+def broken_draft(error: ConfigError, path: Path, source: str) -> ConfigError:
+    """The message refers to lines of a file that is not kept, so add its source."""
+    details = [*error.program, f"# To continue, save this as {path} and fix it:", *source.splitlines()]
+    return ConfigError(f"the generated check file does not work: {error}", details)
+
+
+def _repair_until_it_works(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
+    linker = Linker(draft)
+    while draft.operations:
+        print_progress(f"calling {counted(len(draft.operations), 'operation')} without faults")
+        path.write_text(draft.source, encoding="utf-8")
+        _forget_modules(package)
+        if (return_values := _run_and_repair(draft, path, linker, confinement)) is not None:
+            return return_values
+    raise ConfigError(
+        f"nothing in {draft.name} can be called automatically; write a check file by hand",
+        skipped_lines(draft.skipped),
+    )
+
+
+def _forget_modules(package: Package) -> None:
+    """Make the draft import the code anew, as the gate will: with the variables that point to its storage."""
+    if package.name in sys.stdlib_module_names:
+        return
+    for name, module in list(sys.modules.items()):
+        if package.has_module(name) and str(getattr(module, "__file__", "")).endswith(".py"):
+            del sys.modules[name]
+
+
+def _run_and_repair(draft: Draft, path: Path, linker: Linker, confinement: Confinement) -> list[str] | None:
+    """Return the table of return values, or None if the draft has changed and must run again."""
+    source = draft.source
+    with confinement.enforced():
+        return_values, problems = _run(path, linker)
+    if refusals := confinement.take_refusals():
+        for function, action in refusals.items():
+            if function not in draft.operations:
+                raise broken_draft(ConfigError(f"{function + '()' if function else 'a thread'} {action}"), path, source)
+            draft.skip(function, action)
+        return None
+    for problem in problems:
+        if problem.function is None or problem.function not in draft.operations:
+            raise broken_draft(problem, path, source)
+        if not linker.try_next(problem.function):
+            draft.skip(problem.function, problem.reason)
+    return return_values if draft.source == source else None
+
+
+def _run(path: Path, linker: Linker) -> tuple[list[str], list[ConfigError]]:
+    """Load the file, and call its operations without faults. Return the table of their return values, and any problems.
+
+    The linker may change the draft.
+    """
+    try:
+        with loaded_target(path) as target:
+            target.module_state.restores_all = True
+            lines = answer_table(distinct_answers(Exploration(target)))
+            model = cast(InferredModel, target.model)
+            if linker.revise(model.machine.steps_by_operation(model.operations)):
+                return lines, []
+            problems = model.useless_operations()
+            if problems and (lock := find_lock(target, model.baseline)):  # only its holder can release a lock
+                return lines, [problem for problem in problems if problem.function != lock.release.function]
+            if problems:
+                return lines, problems
+            model.require_useful_calls()
+    except ConfigError as error:
+        return [], [error]
+    return lines, []
