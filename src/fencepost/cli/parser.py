@@ -32,7 +32,7 @@ TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options o
 
 PYTEST_OPTIONS = """\
 other options are passed to pytest, including:
-  -v                    print each reproducer and known failure in full
+  -v                    print reproducers, known failures and coverage in full
   --color yes|no|auto   whether to use color (default: auto)"""
 
 GATE_EPILOG = f"""\

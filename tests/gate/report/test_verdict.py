@@ -2,6 +2,7 @@
 
 import pytest
 
+from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
 from fencepost.gate.report.verdict import decide
@@ -111,3 +112,17 @@ def test_a_check_that_does_not_apply_is_no_caveat():
     rows = tabulate([PASSED, Outcome("x.py::blocked[a]", Check("blocked", "a"), result)])
     assert verdict_with_caveats(Verdict.VALID, rows) == "valid"
     assert (rows[1].label, rows[1].description) == ("skipped", "there is no lock")
+
+
+def test_a_brief_row_has_counts_in_place_of_lists():
+    row = row_of(outcome(counts={KILLS: 4}))
+    row.explored = [
+        ExploredRace(workload=((f"operation_{number}",), ("get",)), scenario="", is_complete=number > 0)
+        for number in range(30)
+    ]
+    row.skipped = {"no time": ["a", "b"], "no lock": ["c"]}
+    row.timeouts = [("d", "in scenario 2"), ("e", "in scenario 3")]
+    assert row.brief_description == (
+        "4 kills; all schedules of 29 of 30 races; skipped 3 checks (-v says why); 2 checks ran out of time"
+    )
+    assert "skipped a, b (no time)" in row.description

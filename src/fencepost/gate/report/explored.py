@@ -9,6 +9,18 @@ from fencepost.gate.explored import ExploredGroup, ExploredRace, Workload, by_wo
 MAX_NAMED_PAIRS = 6  # ``verdict.json`` has all of them
 
 
+def summarize_explored(races: Sequence[ExploredRace]) -> list[str]:
+    """Say only how many of the races were explored completely."""
+    if not races:
+        return []
+    complete = sum(race.is_complete for race in races)
+    share = f"{complete:,} of " if complete < len(races) else ""
+    phrases = [f"all schedules of {share}{counted(len(races), 'race')}"]
+    if any(race.polled for race in races):
+        phrases.append("polling loops were cut short")
+    return phrases
+
+
 def describe_explored(races: Sequence[ExploredRace]) -> list[str]:
     """Return one phrase for each extent to which races were explored, the best first."""
     by_extent: dict[str, list[ExploredGroup]] = {}

@@ -20,6 +20,6 @@ def render(run: Run) -> str:
         lines += ["", *markdown_code([styles.plain(group_lines(run, group))], "text")]
     lines += ["", "| File | Technique | Status | Details |", "|---|---|---|---|"]
     for row in run.rows:
-        cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.description)]
+        cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.brief_description)]
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"

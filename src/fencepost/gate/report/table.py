@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from fencepost.base.text import counted
 from fencepost.gate.explored import ExploredRace
-from fencepost.gate.report.explored import describe_explored
+from fencepost.gate.report.explored import describe_explored, summarize_explored
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import SHORT, Check, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
@@ -93,6 +93,14 @@ class Row:
     @property
     def description(self) -> str:
         """What the checks covered, and what they left out."""
+        return self._describe(is_brief=False)
+
+    @property
+    def brief_description(self) -> str:
+        """The same in a line or two, with counts in place of lists."""
+        return self._describe(is_brief=True)
+
+    def _describe(self, *, is_brief: bool) -> str:
         phrases = []
         is_all_skipped = self.status is Status.SKIPPED and bool(self.skipped)  # then the reason says it all
         if not is_all_skipped and (counts := _describe_stats(self.stats)):
@@ -103,31 +111,37 @@ class Row:
         # Next to a failure or an error, the details of the coverage would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
             phrases += [stat.explanation for stat, count in self.stats.items() if count and stat.explanation]
-            phrases += describe_explored(self.explored)
-            phrases += self._describe_skips(is_whole_row=not phrases)
+            phrases += summarize_explored(self.explored) if is_brief else describe_explored(self.explored)
+            phrases += self._describe_skips(is_whole_row=not phrases, is_brief=is_brief)
         if self.stopped_at_accepted:
             phrases.append(f"{counted(self.stopped_at_accepted, 'check')} stopped at an accepted finding")
-        phrases += self._describe_timeouts()
+        phrases += self._describe_timeouts(is_brief=is_brief)
         if self.unfinished:
             phrases.append(f"{counted(self.unfinished, 'check')} did not finish")
         if self.unseen_drivers:
             phrases.append(f"cannot intercept {' or '.join(self.unseen_drivers)}")
         return "; ".join(phrases)
 
-    def _describe_timeouts(self) -> list[str]:
+    def _describe_timeouts(self, *, is_brief: bool) -> list[str]:
         if not self.timeouts:
             return []
+        if is_brief and len(self.timeouts) > 1:
+            return [f"{len(self.timeouts):,} checks ran out of time"]
         phrases = []
         for part, position in self.timeouts:
             check = "the check of the shortest scenarios" if part == SHORT else f"{self.technique}[{part}]"
             phrases.append(f"{check} reached its time limit {position}")
         return [*phrases, "that is a limit on the search, not a hang in your code"]
 
-    def _describe_skips(self, *, is_whole_row: bool) -> list[str]:
+    def _describe_skips(self, *, is_whole_row: bool, is_brief: bool) -> list[str]:
         if not self.skipped:
             return ["no call reached a failpoint"] if self.status is Status.SKIPPED else []
         if is_whole_row and len(self.skipped) == 1 and self.status is Status.SKIPPED:
             return list(self.skipped)
+        count = sum(map(len, self.skipped.values()))
+        if is_brief and count > 1:
+            reason = next(iter(self.skipped)) if len(self.skipped) == 1 else "-v says why"
+            return [f"skipped {count:,} checks ({reason})"]
         return [f"skipped {', '.join(parts)} ({reason})" for reason, parts in self.skipped.items()]
 
 

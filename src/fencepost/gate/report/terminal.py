@@ -29,7 +29,7 @@ _STATUS_STYLES = {
     Status.ERROR: styles.BAD,
     Status.FAILED: styles.BAD,
 }
-TIMED_OUT_NOTE = "note:    checks that ran out of time count as passed; the table says how far they got"
+TIMED_OUT_NOTE = "note:    checks that ran out of time count as passed; -v says how far they got"
 _VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verdict.UNKNOWN: styles.CAUTION}
 
 
@@ -41,7 +41,7 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
         for group in run.groups:
             display.write("", *group_lines(run, group, width=display.width, verbose=verbose))
     display.write_commands(annotations(run))
-    display.write(*table_lines(run.rows, display.width))
+    display.write(*table_lines(run.rows, display.width, verbose=verbose))
     display.write(*_output_lines(run))
     if run.unchecked:
         label = Text("warning: ", styles.CAUTION)
@@ -57,7 +57,7 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     display.write("", *_closing_lines(run))
 
 
-def table_lines(rows: Sequence[Row], width: int | None = None) -> list[Text]:
+def table_lines(rows: Sequence[Row], width: int | None = None, *, verbose: bool = False) -> list[Text]:
     """Format the summary table, with a heading for each file. Descriptions are wrapped only if there is a ``width``."""
     rows = [row for row in rows if row.technique != UNJUDGED]
     technique_width = max((len(row.technique) for row in rows), default=0)
@@ -71,7 +71,7 @@ def table_lines(rows: Sequence[Row], width: int | None = None) -> list[Text]:
                 (f"{row.label:<{label_width}}", _STATUS_STYLES[row.displayed_status]),
                 (f" {row.seconds:>6.1f} s  ", styles.FAINT),
             )
-            lines += styles.hanging(cells, row.description, width)
+            lines += styles.hanging(cells, row.description if verbose else row.brief_description, width)
     return lines
 
 
