@@ -52,3 +52,22 @@ def test_an_error_that_ignores_the_timeout_is_reported_at_its_line(tmp_path, sou
 def test_callers_may_be_declared_to_expect_the_error(tmp_path):
     source = replace_once(UPGRADING_COUNTER, "def add", "@fencepost.busy(sqlite3.OperationalError)\ndef add")
     assert check_source(tmp_path, source, TIMEOUTS).status is not Status.FAILED
+
+
+def test_a_long_open_does_not_hide_the_statements_of_the_call(tmp_path):
+    long_open = "    for _ in range(70): con.execute('SELECT 1')\n    return con\n"
+    result = check_source(tmp_path, replace_once(UPGRADING_COUNTER, "    return con\n", long_open), TIMEOUTS)
+    assert result.status is Status.FAILED
+
+
+def test_code_without_a_timeout_may_wait_in_a_loop_of_its_own(tmp_path):
+    retrying = """
+def add(con):
+    while True:
+        try:
+            return _add(con)
+        except sqlite3.OperationalError:
+            pass
+"""
+    source = replace_once(COUNTER, "timeout=60", "timeout=0").replace("def add", "def _add") + retrying
+    assert_passed(check_source(tmp_path, source, TIMEOUTS))

@@ -25,7 +25,7 @@ from fencepost.storage.sqlite.brief_lock import brief_lock
 
 TIMEOUTS = "timeouts"
 """The name of the part."""
-MAX_STATEMENTS = 60  # of a call with its ``open``; one that has more runs migrations, which are never run twice at once
+MAX_STATEMENTS = 60  # of a call or of ``open``; one that has more runs migrations, which never run twice at once
 
 BRIEF_LOCKS = Stat("calls beside a short write", plural="calls during a short write")
 
@@ -39,13 +39,16 @@ def may_ignore_timeouts(target: Target) -> bool:
 def check_timeouts(context: CheckContext) -> None:
     """Try each outcome of each operation, and the first call on a new storage. The session must have been entered."""
     scenarios = [each for each in context.exploration.short_scenarios if _must_wait(context.target, each)]
-    for scenario in context.tracked(scenarios, "scenario"):
+    for number, scenario in enumerate(context.tracked(scenarios, "scenario")):
         if context.session.verify_prefix(scenario):
-            _lock_before_each_statement(context, scenario, never_opened=False)
+            opening = _statements_of_open(context, scenario)
+            if number == 0:  # they are the same in all scenarios
+                _lock_before_each(context, scenario, range(1, min(opening, MAX_STATEMENTS) + 1))
+            _lock_before_each(context, scenario, range(opening + 1, opening + MAX_STATEMENTS + 1))
     first_calls = [scenario for scenario in scenarios if not scenario.prefix]
     if first_calls:
         first_write = max(first_calls, key=lambda scenario: scenario.changes_state)
-        _lock_before_each_statement(context, first_write, never_opened=True)
+        _lock_before_each(context, first_write, range(1, MAX_STATEMENTS + 1), never_opened=True)
 
 
 def _must_wait(target: Target, scenario: Scenario) -> bool:
@@ -56,8 +59,19 @@ def _must_wait(target: Target, scenario: Scenario) -> bool:
     return not any(isinstance(each, type) and issubclass(sqlite3.OperationalError, each) for each in declared)
 
 
-def _lock_before_each_statement(context: CheckContext, scenario: Scenario, *, never_opened: bool) -> None:
-    for statement in range(1, MAX_STATEMENTS + 1):
+def _statements_of_open(context: CheckContext, scenario: Scenario) -> int:
+    failpoints: list[Failpoint] = []
+    with context.session.reuse.on_new_handles():
+        context.session.go_to(scenario)
+        with on_failpoint(failpoints.append):
+            context.session.clients.open()
+    return len(failpoints)
+
+
+def _lock_before_each(
+    context: CheckContext, scenario: Scenario, statements: range, *, never_opened: bool = False
+) -> None:
+    for statement in statements:
         with context.session.reuse.on_new_handles():
             if not _call_during_write(context, scenario, statement, never_opened=never_opened):
                 return

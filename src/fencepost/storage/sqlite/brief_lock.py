@@ -62,15 +62,13 @@ class BriefLock(CallHandler):
 
     @contextlib.contextmanager
     def _watching(self, connection: RoutedConnection, sql: str) -> Iterator[None]:
-        if not is_open(connection) or not waits_for_locks(connection):
-            yield
-            return
+        waits = is_open(connection) and waits_for_locks(connection)
         try:
-            with busy_handler(database_pointer(connection), self._end_wait):
+            with busy_handler(database_pointer(connection), self._end_wait) if waits else contextlib.nullcontext():
                 yield
         except sqlite3.OperationalError as error:
             if self._holder is not None and is_busy_error(error):
-                self.refused = sql
+                self.refused = sql if waits else None
                 self.close()  # so that a retry succeeds
             raise
 
