@@ -1,16 +1,17 @@
-"""Imports large modules quickly."""
+"""Makes large imports faster."""
 
+import contextlib
 import gc
-import importlib
-from types import ModuleType
+from collections.abc import Iterator
 
 
-def import_without_collections(name: str) -> ModuleType:
+@contextlib.contextmanager
+def without_collections() -> Iterator[None]:
     """An import creates many objects and hardly any garbage, so collecting in the meantime only wastes time."""
     was_enabled = gc.isenabled()
     gc.disable()
     try:
-        return importlib.import_module(name)
+        yield
     finally:
         if was_enabled:
             gc.enable()

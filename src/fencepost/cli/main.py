@@ -6,6 +6,7 @@ far as the message that says so.
 
 import argparse
 import gc
+import importlib
 import io
 import os
 import signal
@@ -14,7 +15,7 @@ from typing import NoReturn
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import require_supported_platform
-from fencepost.base.imports import import_without_collections
+from fencepost.base.imports import without_collections
 from fencepost.base.notices import Notice
 from fencepost.base.text import indented, one_line, printable_lines
 from fencepost.cli.config import ProjectConfig
@@ -55,8 +56,9 @@ def main() -> int:
 def _run(command: Command, arguments: argparse.Namespace, config: ProjectConfig) -> int:
     require_supported_platform()
     options = command.make_options(arguments, config)
-    module = import_without_collections(command.module)
-    gc.freeze()
+    with without_collections():
+        module = importlib.import_module(command.module)
+        gc.freeze()
     exit_status: int = module.run(options)
     return exit_status
 

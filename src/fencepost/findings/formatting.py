@@ -7,7 +7,7 @@ import textwrap
 import tokenize
 from collections.abc import Sequence
 
-from fencepost.base.imports import import_without_collections
+from fencepost.base.imports import without_collections
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
 
@@ -21,11 +21,11 @@ def formatted(lines: Sequence[str]) -> list[str]:
     try:
         wrapped = _with_wrapped_comments(lines)
         try:
-            black = import_without_collections("black")  # optional, slow, and needed only after a check has failed
+            with without_collections():
+                import black  # noqa: PLC0415 - optional, slow to import, and needed only after a check has failed
         except ImportError:
             return _with_spaced_definitions(wrapped)
-        text: str = black.format_str("\n".join(wrapped), mode=black.Mode(line_length=LINE_LENGTH))
-        return text.splitlines()
+        return black.format_str("\n".join(wrapped), mode=black.Mode(line_length=LINE_LENGTH)).splitlines()
     except Exception as error:  # noqa: BLE001 - a finding must not be lost over its layout
         post_internal_error(error, "while formatting a reproducer")
         return list(lines)

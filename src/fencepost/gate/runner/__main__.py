@@ -3,10 +3,12 @@
 import gc
 import sys
 
-from fencepost.base.imports import import_without_collections
+from fencepost.base.imports import without_collections
 
 if __name__ == "__main__":
-    server = import_without_collections("fencepost.gate.runner.server")
-    gc.freeze()
-    server.serve(sys.argv[1])
+    with without_collections():
+        from fencepost.gate.runner.server import serve
+
+        gc.freeze()
+    serve(sys.argv[1])
     gc.freeze()  # otherwise Python searches all explored states for garbage as it exits
