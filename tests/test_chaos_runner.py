@@ -131,7 +131,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             "worker",
             SEND,
             f'finish(con, ticket, "ok", first_ms); {SEND}',
-            ["a worker dies after sending"],
+            ["SIGKILL leaves a hot journal", "a worker dies after sending"],
             "status='done'",
             id="a job is done before it is sent",
         ),

@@ -51,8 +51,11 @@ def _with_import(lines: Sequence[str], imports: Sequence[Import]) -> list[str]:
             index = statement.lineno - 1
             return [*lines[:index], f"from fencepost import {', '.join(names)}", *lines[index + 1 :]]
     tools = [each for each in imports if isinstance(each, ast.ImportFrom) and str(each.module).startswith("fencepost")]
-    end = tools[0].lineno - 1 if tools else imports[-1].end_lineno or 0
-    return [*lines[:end], f"from fencepost import {TOOL}", *lines[end:]]
+    line = f"from fencepost import {TOOL}"
+    if tools:
+        return [*lines[: tools[0].lineno - 1], line, *lines[tools[0].lineno - 1 :]]
+    end = imports[-1].end_lineno or 0
+    return [*lines[:end], "", line, *lines[end:]]
 
 
 def _with_statement(draft: Draft) -> list[str]:
