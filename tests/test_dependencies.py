@@ -45,7 +45,7 @@ def test_the_package_imports_what_it_declares():
     assert required - imported == {"pytest_xdist"}  # users pass -n to pytest, which loads it
 
 
-@pytest.mark.parametrize("name", ["django", "race", "servers", "sqlalchemy", "tutorial"])
+@pytest.mark.parametrize("name", ["databases", "race", "web"])
 def test_a_page_tells_the_reader_to_install_what_its_examples_import(name):
     page = (ROOT / "docs" / f"{name}.md").read_text()
     requirements = list(PROJECT["dependencies"])

@@ -15,7 +15,7 @@ import fencepost
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
-FIRST_PAGES = ["README.md", "docs/django.md"]
+FIRST_SECTIONS = ["docs/check-files.md#a-first-example", "docs/web.md#tutorial-django"]
 """A new user starts with these, so they are checked even without the slow tests."""
 PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"]
 
@@ -28,10 +28,11 @@ PROGRESS_LINE = re.compile(
     r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: examined ).*\n", re.MULTILINE
 )
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
-EXPLORED_RACES = re.compile(r"(?<=; all schedules: ).*")  # which they are depends on the effort
+EXPLORED_RACES = re.compile(r"(?<=; all schedules of ).*")  # how many are complete depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\((?P<path>[^)#:]*)(?:#(?P<anchor>[^)]+))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
+SECTION_START = re.compile(r"^(?=## )", re.MULTILINE)
 AUTODOC_DIRECTIVE = re.compile(r"^\.\. auto\w+:: ([\w.]+)", re.MULTILINE)
 
 HOME = "/home/me"
@@ -42,16 +43,21 @@ HIDDEN_VARIABLES = ("PYTEST_", "COV_", "GITHUB_", "FORCE_COLOR")
 """Prefixes of the environment variables that would change the output of a command."""
 
 
-def regenerate(page, directory, effort_if_valid=1):
-    """Return the page with the current output of the commands in its console blocks.
+def sections_of(page):
+    """Split a page at its second-level headings. The commands of each section run in a directory of their own."""
+    return SECTION_START.split((ROOT / page).read_text())
+
+
+def regenerate(section, directory, effort_if_valid=1):
+    """Return a section with the current output of the commands in its console blocks.
 
     A code block whose introduction ends in a file name is saved as that file. A command sees the latest version above
     it or, if there is none, the first version below it. A block that shows the verdict ``valid`` runs with
     ``effort_if_valid``, since it has no bug to find.
     """
-    if "examples/" in page:  # otherwise pytest would collect them
+    if "examples/" in section:  # otherwise pytest would collect them
         (directory / "examples").symlink_to(ROOT / "examples")
-    for block in reversed(list(CODE_BLOCK.finditer(page))):
+    for block in reversed(list(CODE_BLOCK.finditer(section))):
         save_if_file(block, directory)
 
     def regenerate_block(block):
@@ -64,7 +70,7 @@ def regenerate(page, directory, effort_if_valid=1):
         transcripts = [transcript(command, directory) for command in COMMAND_LINE.findall(text)]
         return block[0].replace(text, "".join(transcripts))
 
-    return CODE_BLOCK.sub(regenerate_block, page)
+    return CODE_BLOCK.sub(regenerate_block, section)
 
 
 def save_if_file(block, directory):
@@ -101,13 +107,34 @@ def normalized_lines(page):
     return text.splitlines()
 
 
+def anchor_of(heading):
+    """Derive an anchor as GitHub and MyST do."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+
+
+SECTIONS_WITH_COMMANDS = {
+    f"{page}#{anchor_of(HEADING.search(section)[1])}": section
+    for page in PAGES
+    for section in sections_of(page)
+    if "```console" in section
+}
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "page", [page if page in FIRST_PAGES else pytest.param(page, marks=pytest.mark.slow) for page in PAGES]
+    "name",
+    [*FIRST_SECTIONS]
+    + [pytest.param(name, marks=pytest.mark.slow) for name in SECTIONS_WITH_COMMANDS if name not in FIRST_SECTIONS],
 )
-def test_commands_print_what_the_page_shows(page, tmp_path):
-    text = (ROOT / page).read_text()
+def test_commands_print_what_the_page_shows(name, tmp_path):
+    text = SECTIONS_WITH_COMMANDS[name]
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
+
+
+def test_the_readme_shows_the_finding_of_the_tutorial():
+    blocks = CODE_BLOCK.finditer((ROOT / "README.md").read_text())
+    (finding,) = [block["text"] for block in blocks if block["language"] == "text"]
+    assert finding in SECTIONS_WITH_COMMANDS["docs/web.md#tutorial-django"]
 
 
 @pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])
@@ -121,9 +148,8 @@ def test_relative_links_point_to_existing_files_and_headings(page):
 
 
 def anchors(path):
-    """Return the anchors of the headings of a page, as GitHub and MyST derive them."""
     text = CODE_BLOCK.sub(r"\g<introduction>", path.read_text())
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in HEADING.findall(text)}
+    return set(map(anchor_of, HEADING.findall(text)))
 
 
 def documented_objects():
@@ -143,11 +169,14 @@ def test_the_api_page_has_every_fixture():
     assert fixtures <= documented_objects().keys()
 
 
-def update_pages(pages):
-    for page in pages:
-        path = ROOT / page
-        with tempfile.TemporaryDirectory() as directory:
-            path.write_text(regenerate(path.read_text(), Path(directory)))
+def update_pages(names):
+    """Each name is that of a page or, with an anchor, of one section."""
+    for name, section in SECTIONS_WITH_COMMANDS.items():
+        page = name.partition("#")[0]
+        if name in names or page in names:
+            with tempfile.TemporaryDirectory() as directory:
+                updated = regenerate(section, Path(directory))
+            (ROOT / page).write_text((ROOT / page).read_text().replace(section, updated))
 
 
 if __name__ == "__main__":

@@ -96,7 +96,7 @@ def test_a_connection_that_stays_open_is_explained(project, name):
 
 
 def test_the_manual_shows_the_check_files_that_are_tested():
-    manual = (ROOT / "docs" / "frameworks.md").read_text()
+    manual = (ROOT / "docs" / "check-files.md").read_text()
     for path in PROJECT.parent.glob("*/check_shop.py"):
         assert path.read_text() in manual
 

@@ -1,4 +1,4 @@
-"""Checks whole worker processes, as described in ``docs/worker-reference.md``.
+"""Checks whole worker processes, as described in ``docs/workers.md``.
 
 ``target`` and ``config`` describe the worker of a check file. ``baseline`` runs the worker without any fault, to learn
 its failpoints. ``verdict`` then injects a fault, such as a kill, at one failpoint, and compares how often each job

@@ -1,6 +1,6 @@
 """Simulate ext4 with its default options, which leaves fewer states after a power loss than POSIX allows.
 
-This never decides a verdict. It tells whether a finding needs another file system. ``docs/power-cut.md`` gives the
+This never decides a verdict. It tells whether a finding needs another file system. The manual gives the
 rules and their sources. Where a source is unclear, the simulation allows the loss.
 """
 
