@@ -71,3 +71,23 @@ def add(con):
 """
     source = replace_once(COUNTER, "timeout=60", "timeout=0").replace("def add", "def _add") + retrying
     assert_passed(check_source(tmp_path, source, TIMEOUTS))
+
+
+def test_a_retry_may_take_its_deadline_from_the_timeout(tmp_path):
+    switch = """
+    deadline = time.monotonic() + con.execute("PRAGMA busy_timeout").fetchone()[0] / 1000
+    while True:
+        try:
+            con.execute("PRAGMA journal_mode = WAL")
+            return con
+        except sqlite3.OperationalError:
+            if time.monotonic() >= deadline:
+                raise
+"""
+    assert_passed(check_source(tmp_path, "import time" + replace_once(COUNTER, "    return con\n", switch), TIMEOUTS))
+
+
+@pytest.mark.slow
+def test_the_reproducer_of_a_coroutine_shows_the_bug(tmp_path):
+    result = check_source(tmp_path, UPGRADING_COUNTER.replace("def ", "async def "), TIMEOUTS)
+    assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail

@@ -184,7 +184,9 @@ class BriefWriteLock:
             *handles,
             *writer.define_call(opening),
             *writer.comment(f"Run the call. Just {_before(self.statement)}, another connection starts a short write."),
-            *writer.invoke_in_current_loop(during_write, self.statement, writer.calls.address, prelude=opening),
+            *writer.invoke_in_current_loop(
+                during_write, self.statement, f"address={writer.calls.address}", prelude=opening
+            ),
         ]
 
 

@@ -18,9 +18,10 @@ from typing import Any
 
 import psutil
 
-from fencepost.gate.reproducer.expectation import EXPECTED, Ending, Expectation, Outcome, Printed, Thrown
+from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
 from fencepost.gate.runner.recorder import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
 from fencepost.program.processes import signal_process_tree
+from fencepost.program.worker_script import exit_on_termination
 
 HANG_S = 10  # longer than drivers wait for a lock
 POLL_S = 0.05
@@ -42,8 +43,8 @@ def confirm_bug(
 ) -> Iterator[None]:
     """Run the block of a reproducer, say whether it has shown its bug, and exit.
 
-    The exit status is 1 if it has, and 0 if it has not. It is 2 if no outcome is given, or if the block ends before its
-    last step, as when a server is not running. Fencepost writes the arguments.
+    The exit status is 1 if it has, and 0 if it has not. It is 2 if no outcome is given, or if the block ends in
+    another way, as when a server is not running. Fencepost writes the arguments.
 
     Args:
         prints: The label and the ``repr`` of each value that the block prints if the bug is there.
@@ -98,10 +99,11 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
 
 def _judge(steps: psutil.Process, recording: RecorderSettings, expectation: Expectation) -> int:
     """Wait for the steps, print the conclusion, and return the exit status."""
+    exit_on_termination()
     try:
         has_exited = _wait(steps, recording, expectation)
     finally:
-        signal_process_tree(signal.SIGKILL, steps)
+        signal_process_tree(signal.SIGKILL, steps, others=[steps])  # it leads no group, so that Ctrl-C reaches it
     outcomes, has_finished = recording.read()
     ending = Ending.FINISHES if has_finished else Ending.EXITS if has_exited else Ending.HANGS
 
@@ -112,6 +114,9 @@ def _judge(steps: psutil.Process, recording: RecorderSettings, expectation: Expe
         print("\nThe program ended before its last step, so it cannot tell whether the bug is there.")
         return EXIT_UNKNOWN
     if mismatch := expectation.mismatch(outcomes, ending):
+        if any(outcome.label == UNCAUGHT for outcome in outcomes):
+            print(f"\nThe program failed in another way, so it cannot tell whether the bug is there: {mismatch}.")
+            return EXIT_UNKNOWN
         print(f"\nThis run did not show the bug: {mismatch}.")
         return EXIT_NOT_SHOWN
     print("\nThis run showed the bug.")

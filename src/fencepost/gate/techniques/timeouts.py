@@ -26,6 +26,8 @@ from fencepost.storage.sqlite.brief_lock import brief_lock
 TIMEOUTS = "timeouts"
 """The name of the part."""
 MAX_STATEMENTS = 60  # of a call or of ``open``; one that has more runs migrations, which never run twice at once
+APPARENT_TIMEOUT_MS = 5000
+"""Nothing waits this long. But code that retries by itself may take its deadline from ``PRAGMA busy_timeout``."""
 
 BRIEF_LOCKS = Stat("calls beside a short write", plural="calls during a short write")
 
@@ -38,6 +40,12 @@ def may_ignore_timeouts(target: Target) -> bool:
 
 def check_timeouts(context: CheckContext) -> None:
     """Try each outcome of each operation, and the first call on a new storage. The session must have been entered."""
+    target = context.target
+    with target.instruments.watching(APPARENT_TIMEOUT_MS, sql_follows_clock=target.depends_on_time):
+        _check_scenarios(context)
+
+
+def _check_scenarios(context: CheckContext) -> None:
     scenarios = [each for each in context.exploration.short_scenarios if _must_wait(context.target, each)]
     for number, scenario in enumerate(context.tracked(scenarios, "scenario")):
         if context.session.verify_prefix(scenario):

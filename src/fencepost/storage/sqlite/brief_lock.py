@@ -62,9 +62,12 @@ class BriefLock(CallHandler):
 
     @contextlib.contextmanager
     def _watching(self, connection: RoutedConnection, sql: str) -> Iterator[None]:
-        waits = is_open(connection) and waits_for_locks(connection)
+        if not is_open(connection):
+            yield
+            return
+        waits = waits_for_locks(connection)
         try:
-            with busy_handler(database_pointer(connection), self._end_wait) if waits else contextlib.nullcontext():
+            with busy_handler(database_pointer(connection), self._end_wait if waits else lambda: False):
                 yield
         except sqlite3.OperationalError as error:
             if self._holder is not None and is_busy_error(error):
