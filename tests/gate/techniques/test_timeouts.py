@@ -49,6 +49,12 @@ def test_an_error_that_ignores_the_timeout_is_reported_at_its_line(tmp_path, sou
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+def test_a_switch_to_wal_on_an_empty_file_is_a_warning(tmp_path):
+    create = '    con.execute("CREATE TABLE'
+    source = replace_once(COUNTER, create, f"    con.execute('PRAGMA journal_mode = WAL')\n{create}")
+    assert check_source(tmp_path, source, TIMEOUTS).status is Status.WARNING
+
+
 def test_callers_may_be_declared_to_expect_the_error(tmp_path):
     source = replace_once(UPGRADING_COUNTER, "def add", "@fencepost.busy(sqlite3.OperationalError)\ndef add")
     assert check_source(tmp_path, source, TIMEOUTS).status is not Status.FAILED

@@ -17,6 +17,7 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import TimeoutIgnored
 from fencepost.gate.violations.timeline import FaultEvent
+from fencepost.gate.violations.violation import Clause, Force
 from fencepost.model.base import LOCKED, WAIT, Model
 from fencepost.model.explore import Scenario
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint
@@ -28,6 +29,14 @@ TIMEOUTS = "timeouts"
 MAX_STATEMENTS = 60  # of a call or of ``open``; one that has more runs migrations, which never run twice at once
 APPARENT_TIMEOUT_MS = 5000
 """Nothing waits this long. But code that retries by itself may take its deadline from ``PRAGMA busy_timeout``."""
+
+FIRST_SWITCH = Clause(
+    "first switch",
+    Force.ADVICE,
+    "Several processes can create a database at the same time.",
+    "The file is still empty, so only the same switch to WAL in another process can hold the lock. That is rare.",
+)
+"""This makes a warning of a finding."""
 
 BRIEF_LOCKS = Stat("calls beside a short write", plural="calls during a short write")
 
@@ -100,5 +109,8 @@ def _call_during_write(context: CheckContext, scenario: Scenario, statement: int
             operation = trial.call(scenario.call)
     if lock.refused is not None and operation.result == LOCKED:
         trial.record_unchecked(FaultEvent(BriefWriteLock(statement, creates_storage=never_opened), operation))
-        raise trial.violation(TimeoutIgnored(operation, lock.refused))
+        violation = trial.violation(TimeoutIgnored(operation, lock.refused))
+        if lock.was_empty and "journal_mode" in lock.refused.lower():
+            violation.clauses = [FIRST_SWITCH]
+        raise violation
     return next(numbers) > statement + 1

@@ -24,6 +24,8 @@ class BriefLock(CallHandler):
     def __init__(self) -> None:
         self.refused: str | None = None
         """The statement that failed on the lock without waiting, although its connection has a timeout."""
+        self.was_empty = False
+        """Whether nothing had been written to the database yet when the lock was taken."""
         self._path = ""  # of the database of the latest statement
         self._holder: sqlite3.Connection | None = None
 
@@ -33,6 +35,7 @@ class BriefLock(CallHandler):
             return False
         self._holder = connect_unwatched(self._path, timeout=0, isolation_level=None, check_same_thread=False)
         try:
+            self.was_empty = self._holder.execute("PRAGMA page_count").fetchall() == [(0,)]
             self._holder.execute("BEGIN IMMEDIATE")
         except sqlite3.OperationalError:  # the code under test is writing itself
             self.close()
