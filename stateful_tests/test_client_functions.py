@@ -23,7 +23,9 @@ TYPOS = [b"0", b"+", b"-", b"_", b" ", b"\t", b"\r", b"\n", b"e", "\N{ARABIC-IND
 def check_line(client, line):
     event = model.parse_line(line)
     expected = model.Error.BAD_LINE if event is None else tuple(event)
-    assert_same(result_of(lambda: client.parse_line(line), model.Error), expected, f"parse_line({line!r})")
+    result = result_of(lambda: client.parse_line(line), model.Error)
+    pair = tuple(result) if isinstance(result, tuple) else result  # it may be a named tuple
+    assert_same(pair, expected, f"parse_line({line!r})")
 
 
 @settings(SETTINGS, max_examples=100)
