@@ -102,8 +102,8 @@ class Worker(Target):
     @staticmethod
     def read(con: sqlite3.Connection) -> State:
         # An implementation may leave gaps in an AUTOINCREMENT column, so renumber the rows from 1.
-        jobs = enumerate(con.execute("SELECT * FROM jobs ORDER BY seq").fetchall(), start=1)
-        audits = enumerate(con.execute("SELECT * FROM redrives ORDER BY seq").fetchall(), start=1)
+        jobs = enumerate(_select(con, "SELECT * FROM jobs ORDER BY seq"), start=1)
+        audits = enumerate(_select(con, "SELECT * FROM redrives ORDER BY seq"), start=1)
         return worker_model.State(
             jobs=tuple(worker_model.Job(seq, *row[1:]) for seq, row in jobs),
             redrives=tuple(worker_model.Audit(seq, *row[1:]) for seq, row in audits),
@@ -146,8 +146,8 @@ class Client(Target):
 
     @staticmethod
     def read(con: sqlite3.Connection) -> State:
-        checkpoint = con.execute("SELECT id, last, total FROM checkpoint").fetchall()
-        ledger = con.execute("SELECT seq, delta FROM ledger ORDER BY seq").fetchall()
+        checkpoint = _select(con, "SELECT id, last, total FROM checkpoint")
+        ledger = _select(con, "SELECT seq, delta FROM ledger ORDER BY seq")
         return client_model.State(
             checkpoint=tuple(client_model.Checkpoint(*row) for row in checkpoint),
             ledger=tuple(client_model.Entry(*row) for row in ledger),
@@ -161,3 +161,10 @@ class Client(Target):
 
     def next_write(self, state: State) -> Call:
         return Call("apply_event", len(state.ledger), 1)
+
+
+def _select(con: sqlite3.Connection, query: str) -> list[Any]:
+    """Return the rows as tuples, whatever row factory the program has given its connection."""
+    cursor = con.cursor()
+    cursor.row_factory = None
+    return cursor.execute(query).fetchall()

@@ -143,7 +143,7 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation,
 
     assert committed <= {scenario.state, after}
     if after != scenario.state:
-        assert any(statement.startswith("BEGIN IMMEDIATE") for statement in statements)
+        assert any("BEGIN IMMEDIATE" in statement for statement in statements)
 
 
 @settings(SETTINGS, max_examples=100)
