@@ -57,7 +57,11 @@ def confirm_bug(
     """
     outcomes: list[Outcome] = [Printed(label, value) for label, value in prints]
     outcomes += [Thrown(label, tuple(names)) for label, *names in raises]
-    ending = Ending.HANGS if hangs else Ending.EXITS if exits else Ending.FINISHES
+    ending = Ending.FINISHES
+    if hangs:
+        ending = Ending.HANGS
+    elif exits:
+        ending = Ending.EXITS
     expectation = Expectation(tuple(outcomes), ending, tuple(correct))
     with tempfile.NamedTemporaryFile(prefix="reproducer-") as log:
         recording = RecorderSettings(
@@ -69,6 +73,7 @@ def confirm_bug(
         sys.stdout.flush()
         if pid := os.fork():
             sys.exit(_judge(psutil.Process(pid), recording, expectation))
+        # The caller is two frames up, behind the ``__enter__`` of contextlib.
         recorder = _install(recording, namespace=sys._getframe(2).f_globals)  # noqa: SLF001 - documented
         try:
             yield
@@ -91,6 +96,7 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
         traceback.print_exception(error)
         recorder.record_uncaught(error)
 
+    # The steps stay plain Python, so their outcomes are taken from what they print. Only the fork gets these patches.
     builtins.print = print_and_record
     namespace["repr"] = Repr
     on_uncaught_error(show_and_record)
@@ -105,7 +111,11 @@ def _judge(steps: psutil.Process, recording: RecorderSettings, expectation: Expe
     finally:
         signal_process_tree(signal.SIGKILL, steps, others=[steps])  # it leads no group, so that Ctrl-C reaches it
     outcomes, has_finished = recording.read()
-    ending = Ending.FINISHES if has_finished else Ending.EXITS if has_exited else Ending.HANGS
+    ending = Ending.HANGS
+    if has_finished:
+        ending = Ending.FINISHES
+    elif has_exited:
+        ending = Ending.EXITS
 
     if not expectation.outcomes and expectation.ending is Ending.FINISHES:
         print("\nThis program cannot tell whether the bug is there. To find out, run the check again.")
