@@ -7,10 +7,11 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined, Template
 
 from fencepost.findings.columns import timeline_cells, timeline_headings
 from fencepost.findings.differences import compare_values
+from fencepost.findings.headlines import index_by_file
 from fencepost.findings.layout import describe_location
 
 # The macros lay out the same pieces as the text reports, and get them from the same functions.
-_MACRO_FUNCTIONS = (compare_values, describe_location, timeline_cells, timeline_headings)
+_MACRO_FUNCTIONS = (compare_values, describe_location, index_by_file, timeline_cells, timeline_headings)
 
 
 def load_template(path: Path, functions: Iterable[Callable[..., object]]) -> Template:

@@ -1,12 +1,14 @@
 """Renders ``web.html`` from the template of that name."""
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 
 from fencepost.base.text import one_line
+from fencepost.findings.headlines import Headline
 from fencepost.findings.paths import relative_path
 from fencepost.findings.templates import load_template
-from fencepost.web.reporting.causes import fold
+from fencepost.web.reporting.causes import Group, fold
 from fencepost.web.reporting.choices import rows_on_choices
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (
@@ -32,6 +34,15 @@ _HEAD_OF_EVERY_RELEASE = re.compile(
     r"<title>Fencepost: (passed|failed|unknown)</title>"
 )
 
+
+def headlines_of(groups: Sequence[Group], level: str) -> list[Headline]:
+    headlines = []
+    for group in groups:
+        diagnostic = diagnostic_of(group)
+        headlines.append(Headline(level, diagnostic.message, group.worst.symptom, diagnostic.location))
+    return headlines
+
+
 _TEMPLATE_FUNCTIONS = (
     advice_on_obstacles,
     describe_entry,
@@ -41,6 +52,7 @@ _TEMPLATE_FUNCTIONS = (
     diagnostic_of,
     dismissals_of,
     fold,
+    headlines_of,
     member_label,
     members_heading,
     one_line,

@@ -82,11 +82,33 @@ def contrast(colors):
 
 def test_a_bug_is_shown_once_with_its_location_and_its_difference(browser, show):
     show(found(), found(name="threads[1]"))
-    assert texts(browser, "h3") == [f"error[lost-update]: {LOST_UPDATE.message}"]
+    assert texts(browser, ".level, h3") == ["error[lost-update]", LOST_UPDATE.message]
     assert texts(browser, ".location, .source code") == ["settings.py:17 in Settings.set", WRITE.source]
     assert texts(browser, ".difference dd") == ["{'a': 1}", "{'a': 1, 'b': 2}"]
     assert texts(browser, ".difference mark") == [", 'b': 2"]
     assert "also found by threads" in texts(browser, ".remarks dd")
+
+
+def thirty_findings():
+    locations = [replace(WRITE, path=f"/shop/part{number % 3}.py", function=f"f{number}") for number in range(30)]
+    return [found(replace(LOST_UPDATE, location=each), f"interleave[{each.function}]") for each in locations]
+
+
+def test_many_findings_start_as_rows_that_open_with_the_keyboard(browser, show):
+    show(*thirty_findings())
+    assert texts(browser, ".ordinal") == [str(number) for number in range(1, 31)]
+    assert not any(timeline.is_displayed() for timeline in elements(browser, ".timeline"))
+    elements(browser, ".finding > summary")[4].send_keys(Keys.ENTER)
+    assert [timeline.is_displayed() for timeline in elements(browser, ".timeline")] == [i == 4 for i in range(30)]
+
+
+def test_a_link_of_the_index_opens_a_finding_of_that_file(browser, show):
+    show(*thirty_findings())
+    elements(browser, ".files summary")[0].click()
+    assert texts(browser, ".files dt") == ["/shop/part0.py", "/shop/part1.py", "/shop/part2.py"]
+    elements(browser, ".files dd:last-of-type a")[-1].click()
+    (location,) = texts(browser, ".finding[open] .location")
+    assert location.startswith("/shop/part2.py:")
 
 
 def test_each_actor_has_a_column(browser, show):
