@@ -29,7 +29,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
     @functools.wraps(get_response)
     def recording(handler: Any, request: Any) -> Any:
-        recorded = _Request(request, _operation_of(request), functools.partial(get_response, handler, request))
+        recorded = _Request(request, operation_of_request(request), functools.partial(get_response, handler, request))
         with record(recorded):
             response = get_response(handler, request)
             recorded.status = response.status_code
@@ -41,7 +41,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
             async with importlib.import_module("asgiref.sync").ThreadSensitiveContext():  # as under ASGI
                 return await get_response_async(handler, request)
 
-        recorded = _Request(request, _operation_of(request), lambda: run_in_new_loop(serve()))
+        recorded = _Request(request, operation_of_request(request), lambda: run_in_new_loop(serve()))
         with record(recorded):
             response = await get_response_async(handler, request)
             recorded.status = response.status_code
@@ -54,9 +54,14 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def _operation_of(request: Any) -> Operation | None:
+def operation_of_request(request: Any) -> Operation | None:
     content_type = request.META.get("CONTENT_TYPE", "")
     return operation_of(content_type, request.META.get("QUERY_STRING", ""), lambda: _peek_body(request))
+
+
+def response_of(response: Any) -> HttpResponse:
+    body = b"" if response.streaming else response.content
+    return HttpResponse.of(response.status_code, response.headers, body)
 
 
 def _peek_body(request: Any) -> bytes:
@@ -98,7 +103,4 @@ class _Request(HttpRequest):
         importlib.import_module("django.core.signals").got_request_exception.connect(note_error)
         with tracking_awaits():
             response = self.serve()
-        if errors:
-            return errors[0]
-        body = b"" if response.streaming else response.content
-        return HttpResponse.of(response.status_code, response.headers, body)
+        return errors[0] if errors else response_of(response)

@@ -15,7 +15,7 @@ from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
 from fencepost.web.edits.watch import Watch
 from fencepost.web.frameworks import django as django_requests
-from fencepost.web.frameworks import flask, starlette
+from fencepost.web.frameworks import django_views, flask, starlette
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.options import EndpointFilter
 from fencepost.web.orms import django as django_orm
@@ -64,6 +64,7 @@ class Recorder:
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._candidates: list[Candidate] = []
         self._ordinals: Counter[str] = Counter()
+        self._direct_calls = django_views.DirectCalls(self.record)
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -71,6 +72,7 @@ class Recorder:
         with contextlib.ExitStack() as stack:
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
+            stack.enter_context(when_imported(django_views.MODULE, self._direct_calls.hook))
             for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
                 for module in adapter.MODULES:
                     stack.enter_context(when_imported(module, functools.partial(adapter.hook, self.record)))
@@ -100,11 +102,24 @@ class Recorder:
 
     def trace(self, statement: OrmStatement) -> None:
         current = self._current_trace()
-        for trace in current.with_outer if current else ():
+        if current is None:
+            self._notice_unrecorded_view(statement)
+            return
+        for trace in current.with_outer:
             try:
                 trace.add(statement)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = InternalFailure.of(error)
+
+    def _notice_unrecorded_view(self, statement: OrmStatement) -> None:
+        """Without this, the summary would count only the other endpoints, and call them all examined."""
+        is_write = statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))
+        endpoint = self._direct_calls.running_view() if is_write and getpid() == self._pid else None
+        may_be_edited = self._watch is None or bool(self._watch.calls)
+        if endpoint is not None and self._endpoints.admits(endpoint) and may_be_edited:
+            result = self.results.endpoint(endpoint)
+            result.writing_requests = max(result.writing_requests, 1)  # its statements do not show where a call ends
+            result.add_obstacle(django_views.UNRECORDED)
 
     @contextlib.contextmanager
     def record(self, request: Unit) -> Iterator[None]:

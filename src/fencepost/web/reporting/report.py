@@ -207,7 +207,7 @@ class Report:
         results = self.results
         if not self.scope.outcomes:
             return f"no test has run; {self.setup_advice}" if self.setup_advice else "no test has run"
-        if not results.requests:
+        if not results.requests and not results.endpoints:
             return (
                 "no test made a request to Django, Flask, FastAPI or Starlette, or ran a task or a command; "
                 "use their test clients, since requests to a live server cannot be replayed"
