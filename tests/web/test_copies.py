@@ -411,6 +411,16 @@ def test_the_extensions_of_the_test_database_are_created_or_else_reported(server
     assert [caveat for caveat in copy.caveats if "extension" in caveat] == [missing_extension("no_such_one")]
 
 
+def test_a_server_without_icu_is_named_as_the_reason_for_a_failed_migration(server, copy_of):
+    def migrate(address):
+        with engine_for(server, address.database).connect() as connection, pytest.raises(sa.exc.DBAPIError) as failure:
+            connection.exec_driver_sql("CREATE COLLATION caseless (provider = icu, locale = 'und')")
+        return Declarations(caveats=[f"the migrations fail ({failure.value})"])
+
+    copy = copy_of(sqlite_snapshot("CREATE TABLE tag (name TEXT)"), migrate)
+    assert "lacks ICU collations; set FENCEPOST_DATABASE" in copy.caveats[-1]
+
+
 def test_a_default_of_the_models_may_need_an_extension(copy_of):
     column = TableName("public", "visitor"), "code"
     declarations = Declarations(column_types={column: "UUID"}, column_defaults={column: "uuid_generate_v4()"})

@@ -83,8 +83,10 @@ def complete_schema(client: Client, schema: Schema, declarations: Declarations) 
         types = dict(schema.special_types)
         failures = list(_define(client, schema.definitions))
     _require_columns(client, schema)
-    caveats = dict.fromkeys([*declarations.caveats, *map(_caveat_for, failures)])
-    return Shortcomings(list(caveats), _wrong_types(client, schema, types))
+    caveats = list(dict.fromkeys([*declarations.caveats, *map(_caveat_for, failures)]))
+    if any("ICU is not supported" in caveat for caveat in caveats):
+        caveats.append("the PostgreSQL server lacks ICU collations; set FENCEPOST_DATABASE to one that has them")
+    return Shortcomings(caveats, _wrong_types(client, schema, types))
 
 
 def _caveat_for(failure: str) -> str:
