@@ -112,6 +112,31 @@ def test_a_method_that_needs_a_generated_id_gets_it_from_another_operation(tmp_p
     assert "# - fail() always raises KeyError" in source
 
 
+LEASES = """
+from __future__ import annotations
+import dataclasses, pathlib
+
+@dataclasses.dataclass
+class Lease:
+    name: str
+
+class Leases:
+    def __init__(self, path): self.file = pathlib.Path(path)
+    def end(self, lease: Lease): self.file.write_text(f"{lease.name} has ended")
+    def begin(self, name: str) -> Lease | None:
+        self.file.write_text(name)
+        return Lease(name)
+    def current(self): return self.file.read_text() if self.file.exists() else None
+"""
+
+
+def test_a_method_that_needs_an_object_gets_it_from_the_operation_that_returns_its_type(tmp_path):
+    (tmp_path / "leases.py").write_text(LEASES)
+    process = draft(tmp_path, "leases:Leases")
+    assert "def end(leases, begin):\n    return leases.end(begin)\n" in (tmp_path / "check_leases.py").read_text()
+    assert "after begin('a'), end(t1)" in process.stdout
+
+
 JOBS = """
 import pathlib
 

@@ -17,7 +17,7 @@ from fencepost.cli.drafts.draft import (
     handle_name,
     is_async,
 )
-from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, parameters_of
+from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, parameters_of, result_types
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument
 
@@ -148,7 +148,11 @@ def _draft(cls: type, construction: Construction, connecting: Methods, installin
     for special_method, name, source in CONTAINER_OPERATIONS:
         if hasattr(cls, special_method):
             draft.operations[name] = source.format(handle=handle)
-    for name, method in methods.items():
-        if can_be_operation(name) and name not in (*connecting, *installing):
-            draft.add(Method(handle, name, parameters_of(method)[1:], handle, is_async(method)))
+    operations = [
+        Method(handle, name, parameters_of(method)[1:], handle, is_async(method), result_types=result_types(method))
+        for name, method in methods.items()
+        if can_be_operation(name) and name not in (*connecting, *installing)
+    ]
+    for operation in operations:
+        draft.add(operation, operations)
     return draft

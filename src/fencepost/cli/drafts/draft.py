@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from inspect import Parameter
 
 from fencepost.base.text import one_line
-from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, parameters_of
+from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, options_of, parameters_of
 from fencepost.cli.drafts.storages import StorageArgument
 from fencepost.gate.target.operations import RESERVED_NAMES
 from fencepost.gate.target.source import WORD
@@ -58,6 +58,7 @@ class Method:
     is_async: bool = False
     takes_handle: str | None = None
     """The parameter of a function that receives the handle."""
+    result_types: Sequence[object] = ()
 
     @property
     def required(self) -> list[Parameter]:
@@ -67,6 +68,10 @@ class Method:
     def example_parameters(self) -> list[str]:
         fixed = (*NON_BLOCKING_ARGUMENTS, self.takes_handle)
         return [parameter.name for parameter in self.required if parameter.name not in fixed]
+
+    @property
+    def parameters_without_examples(self) -> list[Parameter]:
+        return [each for each in self.required if each.name in self.example_parameters and not examples(each)]
 
     def operation(self, link: Link | None = None) -> str:
         """Return a function that calls the method. The default of a parameter is a tuple of examples."""
@@ -106,7 +111,7 @@ class Draft:
     operations: dict[str, str] = field(default_factory=dict)
     """The source of each operation, by name."""
     methods: dict[str, Method] = field(default_factory=dict)
-    """The method that each operation calls, unless that is a special one."""
+    """The method of each operation that can do with example values, unless that is a special one."""
     links: dict[str, Link] = field(default_factory=dict)
     """The link of each operation that has one."""
     skipped: dict[str, str] = field(default_factory=dict)
@@ -122,14 +127,16 @@ class Draft:
             parts.append(self._comment_on_skipped())
         return "\n\n\n".join(parts) + "\n"
 
-    def add(self, method: Method) -> None:
-        """Add an operation, or the reason why there can be none."""
-        for parameter in method.required:
-            if parameter.name in method.example_parameters and not examples(parameter):
-                self.skipped[method.name] = lacks_examples(parameter)
-                return
-        self.methods[method.name] = method
-        self.operations[method.name] = method.operation()
+    def add(self, method: Method, others: Iterable[Method]) -> None:
+        """Add an operation, or the reason why there can be none. One of the ``others`` may supply an argument."""
+        lacking = method.parameters_without_examples
+        if not lacking:
+            self.methods[method.name] = method
+            self.operations[method.name] = method.operation()
+        elif len(lacking) == 1 and (supplier := _supplier_of(lacking[0], others)):
+            self.operations[method.name] = method.operation(Link(lacking[0].name, supplier.name, accessor=""))
+        else:
+            self.skipped[method.name] = lacks_examples(lacking[0])
 
     def link(self, operation: str, link: Link | None) -> None:
         """Rewrite an operation with this link, or with example values only."""
@@ -152,6 +159,15 @@ class Draft:
         for text in texts:
             lines += textwrap.wrap(text, COMMENT_WIDTH, initial_indent="# - ", subsequent_indent="#   ")
         return "\n".join([*lines, "#", HOW_TO_ADD])
+
+
+def _supplier_of(parameter: Parameter, methods: Iterable[Method]) -> Method | None:
+    """Return a method that returns the type of this parameter, as ``reserve() -> Job`` does for ``job: Job``."""
+    for method in methods:
+        fits = any(option in method.result_types for option in options_of(parameter.annotation))
+        if fits and not method.parameters_without_examples:
+            return method
+    return None
 
 
 def preamble(imports: Iterable[str], argument: StorageArgument) -> str:

@@ -16,17 +16,30 @@ _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 
 def parameters_of(function: Callable[..., object]) -> list[Parameter]:
     """Return the parameters, with each annotation that is only a name replaced by its type, as far as possible."""
+    parameters = signature_of(function).parameters.values()
+    return [each.replace(annotation=_resolved(each.annotation, function)) for each in parameters]
+
+
+def result_types(function: Callable[..., object]) -> tuple[object, ...]:
+    """Return the types that a function may return, according to its annotation."""
+    return options_of(_resolved(signature_of(function).return_annotation, function))
+
+
+def options_of(annotation: object) -> tuple[object, ...]:
+    """Return the members of a union other than None, or else the annotation itself."""
+    if typing.get_origin(annotation) not in (typing.Union, types.UnionType):
+        return (annotation,)
+    return tuple(option for option in typing.get_args(annotation) if option is not type(None))
+
+
+def _resolved(annotation: object, function: Callable[..., object]) -> object:
+    if not isinstance(annotation, str):
+        return annotation
     owner = function.__init__ if isinstance(function, type) else function  # type: ignore[misc]
-    namespace = getattr(unwrap(owner), "__globals__", {})
-    parameters = []
-    for parameter in signature_of(function).parameters.values():
-        annotation = parameter.annotation
-        if isinstance(annotation, str):
-            holder = types.SimpleNamespace(__annotations__={"type": annotation})
-            with contextlib.suppress(Exception):  # the name may be imported only for type checkers
-                annotation = typing.get_type_hints(holder, namespace)["type"]
-        parameters.append(parameter.replace(annotation=annotation))
-    return parameters
+    holder = types.SimpleNamespace(__annotations__={"type": annotation})
+    with contextlib.suppress(Exception):  # the name may be imported only for type checkers
+        return typing.get_type_hints(holder, getattr(unwrap(owner), "__globals__", {}))["type"]
+    return annotation
 
 
 def is_required(parameter: Parameter) -> bool:
@@ -46,8 +59,8 @@ def lacks_examples(parameter: Parameter) -> str:
 def _examples_of_type(annotation: object) -> tuple[object, ...]:
     if annotation is Parameter.empty or isinstance(annotation, str | ForwardRef):
         return tuple(EXAMPLES_BY_TYPE[str])
-    if typing.get_origin(annotation) in (typing.Union, types.UnionType):
-        options = [option for option in typing.get_args(annotation) if option is not type(None)]
+    options = options_of(annotation)
+    if options != (annotation,):
         return next(filter(None, map(_examples_of_type, options)), (None,) if len(options) == 1 else ())
     if not _may_be_literal(annotation):
         return ()  # Hypothesis would take seconds to build objects that are of no use

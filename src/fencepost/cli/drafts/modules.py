@@ -23,7 +23,7 @@ from fencepost.cli.drafts.draft import (
     handle_name,
     is_async,
 )
-from fencepost.cli.drafts.examples import parameters_of
+from fencepost.cli.drafts.examples import parameters_of, result_types
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument
 from fencepost.cli.drafts.variables import CallGraph, names_used_by, redirections
@@ -125,10 +125,11 @@ def _draft(module: ModuleType, functions: Functions, access: _Access, *, install
     taken = [parameter.name for name in access.users for parameter in parameters_of(functions[name])]
     others = {*taken, *functions, module.__name__.partition(".")[0]} - set(access.users.values())
     handle = handle_name(title, [], others)
-    methods = [
-        Method(handle, name, parameters_of(functions[name]), module.__name__, is_async(functions[name]), parameter)
-        for name, parameter in access.users.items()
-    ]
+    methods = []
+    for name, parameter in access.users.items():
+        function = functions[name]
+        parameters, results = parameters_of(function), result_types(function)
+        methods.append(Method(handle, name, parameters, module.__name__, is_async(function), parameter, results))
     installers = [each for each in methods if installs and creates_schema(each.name) and not each.example_parameters]
 
     modules = [*access.modules, module.__name__]
@@ -142,7 +143,7 @@ def _draft(module: ModuleType, functions: Functions, access: _Access, *, install
         if method in installers:
             continue
         if len(draft.operations) < MAX_OPERATIONS:
-            draft.add(method)
+            draft.add(method, draft.methods.values())
         else:
             draft.surplus.append(method.name)
     return draft
