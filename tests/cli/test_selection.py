@@ -120,6 +120,21 @@ def test_the_rerun_command_repeats_the_options(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ("class Queue:\n    pass\n", "for another interface, draft a check file with `fencepost try MODULE:CLASS`"),
+        ("import nowhere\n", "jobs.py:1: cannot import jobs.py: ModuleNotFoundError"),
+    ],
+)
+def test_a_file_that_is_no_solution_is_one_error_and_no_bug(source, expected, tmp_path):
+    write_files(tmp_path, {"jobs.py": source})
+    process = gate(tmp_path, "--worker", "jobs.py")
+    assert process.returncode == 2
+    assert " ".join(process.stdout.split()).count(expected) == 1
+
+
+@pytest.mark.slow
 def test_the_rerun_command_names_the_exercise(tmp_path):
     # Without --worker, a solution that lacks a function is not recognized as one.
     write_files(tmp_path, {"mine.py": (ROOT / "worker.py").read_text().replace("def finish(", "def _finish(")})

@@ -3,12 +3,15 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from types import ModuleType
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import listed
 from fencepost.gate.exercises.contract import Contract, read_contract
 from fencepost.gate.exercises.tables import TableState
 from fencepost.gate.target.environment import Environment
 from fencepost.gate.target.options import Options, PowerCut
-from fencepost.gate.target.source import Source, module_at
+from fencepost.gate.target.source import Source, import_error, module_at
 from fencepost.gate.target.target import Target, Traits
 from fencepost.gate.violations.violation import Clause
 
@@ -45,7 +48,20 @@ class Exercise(Target):
     def import_code(self) -> None:
         """Import the solution. Each check does this itself, so that one runner can check many solutions."""
         if getattr(self.module, self.name) is None:
-            setattr(self.module, self.name, module_at(self.solution, self.name))
+            setattr(self.module, self.name, self._import_solution())
+
+    def _import_solution(self) -> ModuleType:
+        try:
+            solution = module_at(self.solution, self.name)
+        except Exception as error:
+            raise import_error(self.solution.name, error) from error
+        functions = sorted(REQUIRED_FUNCTIONS[self.name])
+        if not any(hasattr(solution, name) for name in functions):  # every check would fail, each in other words
+            raise ConfigError(
+                f"--{self.name} is for code with the functions of {self.name}.py, such as {listed(functions)}; "
+                "for another interface, draft a check file with `fencepost try MODULE:CLASS`"
+            )
+        return solution
 
     def clauses_on(self, topic: str) -> Sequence[Clause]:
         return self.contract.clauses_on(topic) if self.contract else ()

@@ -95,7 +95,7 @@ class CallSuite(Suite):
             CheckContext.import_code, Profile(needs_exploration=False), Check("import", part="")
         ).result
         if imported.status.is_problem:
-            raise ConfigError(f"cannot import {path}: {imported.message}")
+            raise ConfigError(f"cannot check {path}: {imported.message}")
 
         if self._target.traits.may_have_mistakes:
             self._find_module_state()
