@@ -27,6 +27,8 @@ def test_abbreviated(sql, expected):
         (f'SELECT {COLUMNS} FROM "card" WHERE "card"."id" = 1 LIMIT 21', "SELECT ... FROM card WHERE id = 1"),
         ("SELECT a.x FROM a JOIN b ON a.x = b.x", "SELECT a.x FROM a JOIN b ON a.x = b.x"),
         ("INSERT INTO a VALUES ('b.c::d'::text) RETURNING a.id;", "INSERT INTO a VALUES ('b.c::d')"),
+        ("UPDATE a SET at = NULL::TIMESTAMP(3) WITHOUT TIME ZONE", "UPDATE a SET at = NULL"),
+        ("INSERT INTO a VALUES (1::NUMERIC(9, 2), '{}'::text[], 'b'::kind...)", "INSERT INTO a VALUES (1, '{}', 'b')"),
         ("DELETE FROM a WHERE at < '2027-01-01 00:00:00+00'", "DELETE FROM a WHERE at < '2027-01-01 0...'"),
     ],
 )

@@ -16,7 +16,9 @@ _QUERY = re.compile(r"(SELECT|INSERT|UPDATE|DELETE FROM) ")
 _JOIN = re.compile(r" JOIN | FROM \S+( AS \S+)?, ")
 _COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
 _QUALIFIER = re.compile(rf"""{_STRING}|"?\b\w+"?\.(?=["a-z_])""")
-_DETAIL = re.compile(rf"{_STRING}|::\w+| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
+_CAST = r"::\w+(?:\.\.\.)?(?: VARYING| PRECISION)?(?:\([\d, ]+\))?(?: WITH(?:OUT)? TIME ZONE)?(?:\[\])*"
+"""The name of the type ends in dots if it was taken for a secret."""
+_DETAIL = re.compile(rf"{_STRING}|(?i:{_CAST})| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
 """Casts, RETURNING, and what Django's ``get()`` and ``first()`` append."""
 
 
