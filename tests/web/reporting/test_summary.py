@@ -42,7 +42,7 @@ error[accepted-twice]: POST /buy shows accepted-twice
       UPDATE product  views.py:17
                                        UPDATE product  views.py:17
 
-  note: the same function is also reached from POST /cart
+  note: this also happens with POST /cart
   help: lock the row (fencepost explain lost-update)
   regression test: results/regression_buy_accepted_twice.py
   reproduce: pytest --fencepost test_shop.py::test_buy
@@ -83,7 +83,7 @@ def test_crashes_with_one_remedy_are_folded():
     assert "error[broken-from-then-on]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
     assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
     assert text.count("error[") == text.count("request A") == 2
-    assert "the same function is also reached from PUT /alias" in text
+    assert "this also happens with PUT /alias" in text
     assert "4 new findings (grouped into 2 errors)" in text
 
 

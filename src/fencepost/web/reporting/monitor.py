@@ -102,7 +102,8 @@ class Monitor:
         if status.begun > status.finished:
             text += f", and {status.begun - status.finished} in part"
         runs = sum(each.runs for endpoint in self.results.endpoints.values() for each in endpoint.explorations)
-        text += f" ({counted(runs, 'run')}, {time.monotonic() - self._started:.0f} s)"
+        work = counted(runs, "run") if runs or status.begun else "the first needs a copy of the database"
+        text += f" ({work}, {time.monotonic() - self._started:.0f} s)"
         fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
         if self._display is not None:
             with self._terminal:

@@ -36,7 +36,7 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
     finding = group.worst
     notes = list(finding.diagnostic.notes)
     if others := [name for name in group.causes[0].endpoints if name not in finding.endpoints]:
-        notes.append(f"the same function is also reached from {abridged(others, verbose=verbose)}")
+        notes.append(f"this also happens with {abridged(others, verbose=verbose)}")
     if entry := report.acceptance.entry_at(finding):
         if not report.acceptance.accepts(finding):
             accepted = f"a note of {entry.symptom}" if entry.is_note else entry.symptom
