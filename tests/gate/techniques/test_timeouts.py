@@ -24,6 +24,15 @@ def add(con):
     return n
 """
 UPGRADING_COUNTER = replace_once(COUNTER, "BEGIN IMMEDIATE", "BEGIN")
+SWALLOWING_OPERATION = """
+def get(con):
+    try:
+        with con:
+            con.execute("BEGIN IMMEDIATE")
+            return con.execute("SELECT n FROM counter").fetchone()[0]
+    except sqlite3.OperationalError:
+        return -1
+"""
 
 
 def test_a_transaction_that_begins_with_the_write_lock_waits(tmp_path):
@@ -47,6 +56,14 @@ def test_an_error_that_ignores_the_timeout_is_reported_at_its_line(tmp_path, sou
     assert result.status is Status.FAILED
     assert statement in source.splitlines()[result.finding.diagnostic.location.line - 1]
     assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+def test_a_call_that_swallows_a_lock_error_is_said_to_hide_it(tmp_path):
+    source = replace_once(COUNTER, "timeout=60", "timeout=0.1") + SWALLOWING_OPERATION
+    diagnostic = check_source(tmp_path, source, Check("blocked", "get", seed=1)).finding.diagnostic
+    assert "get() hides a lock error" in diagnostic.message
+    assert diagnostic.location.function == "get"
+    assert "with con:" in source.splitlines()[diagnostic.location.line - 1]  # its COMMIT meets a read lock
 
 
 def test_a_switch_to_wal_on_an_empty_file_is_a_warning(tmp_path):

@@ -45,6 +45,13 @@ def test_the_first_checks_are_those_where_a_job_has_just_been_taken(tmp_path):
     assert ("killed", "INSERT INTO jobs status #1") in checks[2:]
 
 
+@pytest.mark.slow
+def test_a_keyword_may_contain_the_number_of_a_failpoint(tmp_path):
+    worker = marking_worker("""con.execute("INSERT INTO jobs (status) VALUES ('a worker')")""")
+    outcome = run_fencepost(tmp_path, SQLITE_QUEUE + worker, "gate", "mine.py", "-k", "killed and INSERT and #1")
+    assert "1 fault injected" in outcome.output
+
+
 def test_a_row_that_comes_and_goes_at_startup_is_not_a_leftover(tmp_path):
     worker = marking_worker(
         'con.execute("CREATE TABLE IF NOT EXISTS greetings (word)")',
