@@ -37,9 +37,8 @@ class ReachedFailpoint(NamedTuple):
     """A failpoint at which a thread of a worker is waiting."""
 
     report: FailpointReport
-    occurrence: (
-        int  # counts the reports with this label from 1, across all threads of all workers, since the last failure
-    )
+    # Counts the reports with this label from 1, across all threads of all workers, since the last failure.
+    occurrence: int
     sender: bytes
     failures: int = 0  # how many attempts at a job have failed before
     is_doomed: bool = False  # whether this is the start of an attempt that fails

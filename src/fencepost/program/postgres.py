@@ -19,8 +19,8 @@ from typing import Any
 
 import psycopg
 
+from fencepost.program import postgres_admin
 from fencepost.program.attributes import patched_attribute
-from fencepost.program.postgres_admin import lock_all_tables, own_connection
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 
 _URL = "postgresql:///queue"
@@ -57,9 +57,7 @@ def unanswered(call: Callable[[], object], number: int) -> None:
 
 def while_read(mode: str = "ACCESS SHARE", address: str = _URL) -> psycopg.Connection[Any]:
     """Lock all tables in this mode from another connection. Use the result as a context, which releases the locks."""
-    connection = own_connection(address)
-    lock_all_tables(connection, f"{mode} MODE")
-    return connection
+    return postgres_admin.while_read(mode, address=address)
 
 
 def while_written(call: Callable[[], object], number: int, address: str = _URL) -> None:

@@ -7,13 +7,10 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
-from fencepost.program.call_sites import current_frames
+from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames
 
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
-
-_INSTALLED_PACKAGES = "-packages/"
-"""Part of the path of every library, whether in site-packages or in Debian's dist-packages."""
 
 _FENCEPOST = str(Path(__file__).parents[2]) + os.sep
 _TRANSPORTS = {"anyio", "eventlet", "gevent", "trio"}
@@ -63,7 +60,7 @@ def _waiting_elsewhere() -> Iterator[Position]:
 
 def _users_line(stack: Iterable[Position]) -> str | None:
     for frame, line in stack:
-        if not _is_infrastructure(frame) and _INSTALLED_PACKAGES not in frame.f_code.co_filename:
+        if not _is_infrastructure(frame) and INSTALLED_PACKAGES not in frame.f_code.co_filename:
             return _location(frame, line)
     return None
 
@@ -88,5 +85,5 @@ def _is_infrastructure(frame: FrameType) -> bool:
 
 
 def _location(frame: FrameType, line: int) -> str:
-    _, _, file = frame.f_code.co_filename.rpartition(_INSTALLED_PACKAGES)
+    _, _, file = frame.f_code.co_filename.rpartition(INSTALLED_PACKAGES)
     return f"{file.removeprefix(_START_DIRECTORY + os.sep)}:{line}"

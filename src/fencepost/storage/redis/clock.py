@@ -15,9 +15,8 @@ from fencepost.storage.time.server_clock import ServerClock
 JUMP_S = 2  # more than the real time between two commands
 STEP_S = 0.5  # a shorter step of Python's clock is not worth waiting for
 CATCH_UP_TIMEOUT_S = 10
-EXTRAPOLATION_S = (
-    0.0011  # for up to a millisecond after it has read the time, the server adds that of a monotonic clock
-)
+EXTRAPOLATION_S = 0.0011
+"""For up to a millisecond after it has read the time, the server adds that of a monotonic clock."""
 
 
 class ClockSync:

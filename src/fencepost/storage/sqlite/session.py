@@ -145,10 +145,8 @@ class ConnectionState:
 
     def succeeded(self, connection: RoutedConnection, attempt: Attempt, data: Data, *, is_batch: bool) -> None:
         self.locks.ran(attempt.key, attempt.locks, data)
-        has_ended = attempt.kind in (
-            StatementKind.COMMIT,
-            StatementKind.ROLLBACK,
-        )  # with `autocommit=False`, the next one has begun
+        # With `autocommit=False`, the next transaction has already begun, so the connection cannot tell.
+        has_ended = attempt.kind in (StatementKind.COMMIT, StatementKind.ROLLBACK)
         if has_ended or not connection.in_transaction:
             self.locks.end_transaction()
             return

@@ -54,9 +54,8 @@ def explore_crashes(
                 found.setdefault(_kind_of(crash.harm), crash)
             crashes += 1
     is_complete = len(points) <= budget and not testbed.obstacles
-    return [_with_follower(crash, followers) for crash in found.values()], Exploration(
-        Scenario.CRASH, crashes, is_complete
-    )
+    harmful = [_with_follower(crash, followers) for crash in found.values()]
+    return harmful, Exploration(Scenario.CRASH, crashes, is_complete)
 
 
 def crash_points(run: RequestRun, retry: Retry) -> Iterator[int]:

@@ -12,7 +12,6 @@ import socket
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.program.resp import RedisCommand, data_commands, encode_commands, split_commands
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.footprints import Access, Region, Space
@@ -20,6 +19,7 @@ from fencepost.storage.redis.backend import RedisBackend
 from fencepost.storage.redis.footprints import KEY
 from fencepost.storage.redis.responses import MAX_PEEK_BYTES, split_responses
 from fencepost.storage.redis.snapshots import NEVER, Key
+from fencepost.web.examination.frames import is_in_library
 from fencepost.web.examination.redis_server import ReplayRedis, replay_redis
 from fencepost.web.obstacles import Aborted, NotExamined
 from fencepost.web.redis_keys import InitialKeys, RedisKey
@@ -124,7 +124,7 @@ def is_timeout_set_by_library(packet: RedisPacket) -> bool:
     A crash between the two would leave a lock for good. But the application could do nothing about that.
     """
     names = {command[0].upper() for command in data_commands(packet.data)}
-    return names <= set(_EXPIRE) and bool(packet.stack) and INSTALLED_PACKAGES in packet.stack[0].path
+    return names <= set(_EXPIRE) and bool(packet.stack) and is_in_library(packet.stack[0])
 
 
 def _expires_at_once(command: RedisCommand) -> bool:
