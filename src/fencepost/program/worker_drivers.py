@@ -61,7 +61,8 @@ def failpoints_in_sqlite(board: Board) -> AbstractContextManager[None]:
 def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sqlite3.Cursor]:
     """Return a cursor class with a failpoint after each statement.
 
-    A statement with RETURNING commits only when its rows are read, so it has another failpoint after the first fetch.
+    Until its rows are read, a statement with RETURNING has not committed, and a SELECT may lock out all writers. So
+    these have another failpoint after the first fetch.
     """
 
     class Cursor(sqlite3.Cursor):
@@ -96,7 +97,8 @@ def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sql
                 return super().__next__()
 
         def _executing(self, sql: str) -> AbstractContextManager[None]:
-            self._fetch_label = FETCH_LABEL_PREFIX + statement_label(sql) if "RETURNING" in sql.upper() else None
+            has_rows = "RETURNING" in sql.upper() or sql.lstrip().upper().startswith("SELECT")
+            self._fetch_label = FETCH_LABEL_PREFIX + statement_label(sql) if has_rows else None
             return failpoint_after(board, sql, labels.label(sql, self.connection))
 
         def _fetching(self) -> AbstractContextManager[None]:

@@ -120,6 +120,12 @@ def test_a_bug_is_found(tmp_path, old, new, check, status, kind):
     assert result.finding.diagnostic.kind is kind, result.message
 
 
+def test_a_worker_is_paused_once_its_read_no_longer_locks_out_the_others(tmp_path):
+    with runner_for(tmp_path, CORRECT) as runner:
+        pauses = [check.part for check in runner.checks if check.technique == "held_up" and "SELECT" in check.part]
+    assert pauses == ["the answer to SELECT name FROM jobs #1"]
+
+
 def test_a_job_that_keeps_failing_must_not_hold_up_the_others(tmp_path):
     source = replace_once(CORRECT, "ORDER BY name", "ORDER BY name LIMIT 1")
     source = replace_once(source, "attempts = attempts + 1, due = :now + 30, ", "")

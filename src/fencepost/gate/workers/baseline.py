@@ -16,6 +16,7 @@ from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun,
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.program.statement_labels import is_subscription
+from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind, start_label
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
@@ -171,6 +172,10 @@ def _may_read(label: str) -> bool:
     return not label.upper().startswith(("BEGIN", "CREATE", "PRAGMA"))
 
 
+def _is_answer_to_select(label: str) -> bool:
+    return label.upper().startswith(f"{FETCH_LABEL_PREFIX}SELECT".upper())
+
+
 class _StorageState(NamedTuple):
     first_seen_at: float  # on the warped clock, which is what ``time.monotonic`` returns in a worker
     rows: Rows
@@ -216,7 +221,12 @@ class _Recorder:
 
     def failpoints_with_fetches(self) -> list[Failpoint]:
         """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
-        reads = [name for code, name in self._early_reads.items() if self.code[code] > 1 and _may_read(code.label)]
+        repeated = {code: name for code, name in self._early_reads.items() if self.code[code] > 1}
+        # Before the answer to a SELECT, the paused worker would keep the others from changing what it has read.
+        answered = {
+            code.label.removeprefix(FETCH_LABEL_PREFIX) for code in repeated if _is_answer_to_select(code.label)
+        }
+        reads = [name for code, name in repeated.items() if _may_read(code.label) and code.label not in answered]
         return [
             replace(failpoint, events=failpoint.events | {WorkerEvent.HELD_UP}, is_fetch=True)
             if failpoint.name in reads[-MAX_FETCHES:]
@@ -259,7 +269,8 @@ class _Recorder:
         elif reached.occurrence == 1:
             # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
             # what it read, so try only events that the worker survives.
-            events = {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
+            is_same_read = _is_answer_to_select(reached.report.label)
+            events = set() if is_same_read else {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
             if self._run.target.config.guarantees[WorkerEvent.HELD_UP].forbids_duplicates:
                 events.add(WorkerEvent.HELD_UP)  # any stale read may make the worker repeat a job
             if is_subscription(reached.report.label):
