@@ -23,6 +23,12 @@ REQUIRED_FUNCTIONS = {
 }
 """For each exercise, the functions that a file must define to be recognized as a solution."""
 
+OTHER_FUNCTIONS = {
+    "client": {"parse_line", "replay"},
+    "worker": {"retry_delay", "redrive", "run_once", "run_file"},
+}
+"""The rest of each contract. A solution that is not finished may have only one of these."""
+
 EXERCISE_TRAITS = Traits(
     has_plain_calls=True,
     has_stateless_handles=True,
@@ -56,7 +62,8 @@ class Exercise(Target):
         except Exception as error:
             raise import_error(self.solution.name, error) from error
         functions = sorted(REQUIRED_FUNCTIONS[self.name])
-        if not any(hasattr(solution, name) for name in functions):  # every check would fail, each in other words
+        has_any = any(hasattr(solution, name) for name in (*functions, *OTHER_FUNCTIONS[self.name]))
+        if not has_any:  # every check would fail, each in other words
             raise ConfigError(
                 f"--{self.name} is for code with the functions of {self.name}.py, such as {listed(functions)}; "
                 "for another interface, draft a check file with `fencepost try MODULE:CLASS`"
