@@ -246,7 +246,8 @@ def test_web_with_flask_and_fastapi(install):
 def test_web_with_the_api_of_sqlalchemy_1(install):
     project = install("web", *FLASK_AND_FASTAPI, "sqlalchemy>=1.4")
     (project.directory / "test_app.py").write_text(COUNTER_APP)
-    assert project.examine() == {"POST /flask/wrong", "POST /fastapi/wrong"}
+    endpoints = project.examine("--fencepost-pairs=0")  # the correct view loses its update to an incorrect one
+    assert endpoints == {"POST /flask/wrong", "POST /fastapi/wrong"}
 
 
 def test_web_beside_a_pin_that_the_server_cannot_meet(install):

@@ -27,6 +27,7 @@ COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(
     r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: examined ).*\n", re.MULTILINE
 )
+BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules of ).*")  # how many are complete depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
@@ -101,6 +102,7 @@ def normalized_lines(page):
     """Remove what differs from run to run: numbers, plurals, column widths, and counters that are sometimes zero."""
     text = re.sub(r"[\d,.]*\d", "0", page)
     text = re.sub(r" +", " ", text)
+    text = BLANK_LINE_AFTER_PROGRESS.sub("\n", text)
     text = OPTIONAL_COUNTER.sub("", text)
     text = EXPLORED_RACES.sub("", text)
     text = COUNTED_PHRASE.sub(lambda phrase: re.sub(r"s\b", "", phrase[0]), text)
