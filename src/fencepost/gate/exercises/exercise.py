@@ -62,8 +62,8 @@ class Exercise(Target):
         except Exception as error:
             raise import_error(self.solution.name, error) from error
         functions = sorted(REQUIRED_FUNCTIONS[self.name])
-        has_any = any(hasattr(solution, name) for name in (*functions, *OTHER_FUNCTIONS[self.name]))
-        if not has_any:  # every check would fail, each in other words
+        # Without this, a file with another interface would fail every check, and each failure would be a finding.
+        if not any(hasattr(solution, name) for name in (*functions, *OTHER_FUNCTIONS[self.name])):
             raise ConfigError(
                 f"--{self.name} is for code with the functions of {self.name}.py, such as {listed(functions)}; "
                 "for another interface, draft a check file with `fencepost try MODULE:CLASS`"

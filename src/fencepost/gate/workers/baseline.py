@@ -222,7 +222,8 @@ class _Recorder:
     def failpoints_with_fetches(self) -> list[Failpoint]:
         """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
         repeated = {code: name for code, name in self._early_reads.items() if self.code[code] > 1}
-        # Before the answer to a SELECT, the paused worker would keep the others from changing what it has read.
+        # SQLite holds a read lock until the rows of a SELECT are fetched. A worker that is paused earlier blocks all
+        # writers, so its read cannot go stale. Therefore use the failpoint after the fetch, if there is one.
         answered = {
             code.label.removeprefix(FETCH_LABEL_PREFIX) for code in repeated if _is_answer_to_select(code.label)
         }
@@ -269,8 +270,9 @@ class _Recorder:
         elif reached.occurrence == 1:
             # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
             # what it read, so try only events that the worker survives.
-            is_same_read = _is_answer_to_select(reached.report.label)
-            events = set() if is_same_read else {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
+            events = {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
+            if _is_answer_to_select(reached.report.label):
+                events.clear()  # they are already tried at the failpoint of the SELECT itself
             if self._run.target.config.guarantees[WorkerEvent.HELD_UP].forbids_duplicates:
                 events.add(WorkerEvent.HELD_UP)  # any stale read may make the worker repeat a job
             if is_subscription(reached.report.label):

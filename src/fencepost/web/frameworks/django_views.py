@@ -54,6 +54,7 @@ class DirectCalls:
             if self._requests and not view.view_is_async:
                 view.dispatch = self._recording(view, view.dispatch)
 
+        # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
         with patched(module.RequestFactory, "request", remembering), patched(views, "__init__", intercepting):
             yield
 
@@ -67,7 +68,7 @@ class DirectCalls:
             may_be_view = code.co_argcount and is_under_test(frame) and not code.co_name.startswith("test")
             is_decorator = name is not None and "<locals>" in code.co_qualname
             if module.startswith("django.template."):
-                name = None  # it has called a context processor
+                name = None  # a function that the template engine calls is a context processor, not a view
             elif may_be_view and not is_decorator:
                 request: Any = frame.f_locals.get(code.co_varnames[0])
                 if self._is_from_factory(request):
