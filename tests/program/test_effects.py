@@ -2,10 +2,14 @@
 
 import asyncio
 import functools
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from fencepost.program.effects import stub_effects
+from fencepost.base.patching import audit_hook
+from fencepost.program.effects import stub_effects, watch_effects
 
 pytestmark = pytest.mark.unit
 
@@ -44,3 +48,23 @@ def test_closures_methods_and_coroutines_are_stubbed():
         {"text": "a", "*": ()},
         {"*": ("b",)},
     ]
+
+
+def test_a_thread_may_call_an_effect_while_another_sets_its_profiler():
+    calls = []
+    futures = []
+    caller = threading.current_thread()
+
+    def send():
+        pass
+
+    def overtake(_event, _arguments):
+        if threading.current_thread() is caller:
+            futures.append(pool.submit(send))
+            wait(futures)
+
+    watch_effects([send], lambda name, _arguments: calls.append(name))
+    with ThreadPoolExecutor(1) as pool, audit_hook(overtake, ["sys.setprofile"]):
+        sys.setprofile(sys.getprofile())
+    assert [future.exception() for future in futures] == [None]
+    assert len(calls) == 1

@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from fencepost.base.patching import audit_hook
 from fencepost.gate.engine.process_host import ActorExited, ProcessHost
 from fencepost.schedules import participant, scheduler
 from fencepost.schedules.actor import current_actor
@@ -162,6 +163,19 @@ class TestLocksInMemory:
         values, executions, coverage = explore(memory, locked_increment, locked_increment)
         assert values == {2}
         assert waits_in(executions) == {Wait.HIDDEN}
+        assert coverage.complete
+
+    def test_an_actor_may_start_while_another_turns_off_its_tracing(self, memory, monkeypatch):
+        monkeypatch.setattr(participant, "STALL_TIMEOUT_S", 5)
+        lock = threading.Lock()
+
+        def locked_increment():
+            with lock:
+                increment(memory)
+
+        with audit_hook(lambda *_: time.sleep(0.02), ["sys.settrace"]):  # as if the thread had lost its CPU there
+            values, _, coverage = explore(memory, locked_increment, locked_increment)
+        assert values == {2}
         assert coverage.complete
 
     def test_what_an_actor_did_before_it_waited_is_recorded(self, memory):

@@ -10,6 +10,7 @@ has been seen waiting. Three rules then make the lock a part of the schedule:
 
 import contextlib
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
@@ -22,6 +23,7 @@ PAUSE_TEXT = "(pauses at a lock in memory)"
 
 # For each actor that sleeps in such a lock, a function that tells whether it has woken. The threads of all others ask.
 _sleepers: dict[Actor, Callable[[], bool]] = {}
+_setting_tracer = threading.Lock()
 
 
 class MemoryLocks:
@@ -67,13 +69,19 @@ class MemoryLocks:
             return trace_line
 
         other_tracer = sys.gettrace()
-        sys.settrace(lambda frame, _event, _argument: trace_line if is_under_test(frame) else None)
+        _set_tracer(lambda frame, _event, _argument: trace_line if is_under_test(frame) else None)
         try:
             yield
         finally:
-            sys.settrace(other_tracer)
+            _set_tracer(other_tracer)
             _sleepers.pop(actor, None)
 
     def _must_pause(self, frame: FrameType) -> bool:
         site = CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
         return site in self._sites or any(has_woken() for has_woken in list(_sleepers.values()))
+
+
+def _set_tracer(tracer: Any) -> None:
+    """Python 3.11 raises ``RuntimeError`` from ``sys.settrace`` while another thread's call runs an audit hook."""
+    with _setting_tracer:
+        sys.settrace(tracer)
