@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from fencepost.program import idle
+from fencepost.program.event_loops import delay_results
 from fencepost.program.tasks import cancelled, meanwhile
 
 pytestmark = pytest.mark.unit
@@ -44,3 +45,22 @@ def test_without_watching_threads_the_kernel_is_not_asked(monkeypatch):
     events = []
     asyncio.run(cancelled(waiting_twice(events), 3, patience_s=0, watch_threads=False))
     assert events == ["first"]
+
+
+def test_a_task_that_spins_until_a_thread_has_finished_does_not_starve_it():
+    """A library spins like this if it shields its work from a cancelled scope of AnyIO."""
+
+    def release_the_gil_often():
+        for _ in range(100):
+            idle.real_sleep(0.0001)
+
+    async def spin():
+        delay_results(asyncio.get_running_loop(), pause_s=0)
+        work = asyncio.ensure_future(asyncio.to_thread(release_the_gil_often))
+        for _ in range(500_000):
+            await asyncio.sleep(0)
+            if work.done():
+                break
+        return work.done()
+
+    assert asyncio.run(spin())

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from concurrent import futures
 from typing import Any
 
-from fencepost.program.idle import real_sleep
+from fencepost.program.idle import IDLE_POLL_S, real_sleep
 
 AsyncCall = Callable[[], Coroutine[Any, Any, object]]
 """A coroutine function without parameters."""
@@ -64,6 +64,10 @@ def delay_results(loop: Any, pause_s: float) -> None:
             skipped_polls += 1
             return []
         skipped_polls = 0
+        if has_runnable_tasks:
+            # A task may spin until a thread has finished. The poll releases the GIL too briefly for that thread to
+            # take it, yet each release restarts the timer after which Python would force a switch.
+            real_sleep(IDLE_POLL_S)
         events = type(selector).select(selector, timeout)
         if events and loop._transports:  # noqa: SLF001 - asyncio has no public list of them
             real_sleep(pause_s)  # a result may come in several packets: let them all arrive
