@@ -1,8 +1,8 @@
 """Views of Django that a test calls itself, with a request from ``RequestFactory``. No handler sees such a call.
 
 Every call of a class-based view makes a new instance, whose ``dispatch`` is recorded like a request. A function view
-offers no such place. It is noticed only once it writes, which is too late for a checkpoint, so it is reported as not
-examined.
+offers no such place, and an asynchronous one would need the test's event loop. Those are noticed only once they write,
+which is too late for a checkpoint, so they are reported as not examined.
 """
 
 import contextlib
@@ -11,8 +11,10 @@ import importlib
 import inspect
 import weakref
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from dataclasses import dataclass
 from http import HTTPStatus
+from types import FrameType
 from typing import Any
 
 from fencepost.base.patching import patched
@@ -26,21 +28,28 @@ from fencepost.web.units import Production, Record
 MODULE = "django.test.client"
 
 UNRECORDED = Unsuitable(
-    "is a function view that its test calls directly, which cannot be replayed; request it through the test client"
+    "is a function view or an async view that its test calls directly, which cannot be replayed; request it through "
+    "the test client"
 )
 
 
 class DirectCalls:
-    def __init__(self, record: Record) -> None:
+    def __init__(self, record: Record, test_file: Callable[[], str]) -> None:
+        """``test_file`` returns the path of the running test, whose functions are no views."""
         self._record = record
+        self._test_file = test_file
+        self._awaiting_view: ContextVar[str | None] = ContextVar("awaiting_view", default=None)
+        """An asynchronous view runs its statements in a thread, whose stack does not lead to it."""
         self._requests: weakref.WeakSet[Any] = weakref.WeakSet()
         """Those that a factory has made. As long as there is none, views are left alone."""
 
     @contextlib.contextmanager
     def hook(self, module: Any) -> Iterator[None]:
-        views = importlib.import_module("django.views.generic.base").View
+        views = _view_class()
+        adapters = importlib.import_module("asgiref.sync").SyncToAsync
         make_request = module.RequestFactory.request  # the test clients override it
         initialize = views.__init__
+        run_in_thread = adapters.__call__
 
         @functools.wraps(make_request)
         def remembering(factory: Any, /, **environment: Any) -> Any:
@@ -54,27 +63,50 @@ class DirectCalls:
             if self._requests and not view.view_is_async:
                 view.dispatch = self._recording(view, view.dispatch)
 
-        # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
-        with patched(module.RequestFactory, "request", remembering), patched(views, "__init__", intercepting):
+        @functools.wraps(run_in_thread)
+        async def naming_view(adapter: Any, /, *arguments: Any, **options: Any) -> Any:
+            token = self._awaiting_view.set(self.running_view())
+            try:
+                return await run_in_thread(adapter, *arguments, **options)
+            finally:
+                self._awaiting_view.reset(token)
+
+        with (
+            patched(module.RequestFactory, "request", remembering),
+            # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
+            patched(views, "__init__", intercepting),
+            patched(adapters, "__call__", naming_view),
+        ):
             yield
 
     def running_view(self) -> str | None:
-        """Return the name of the outermost function on the stack that was called with a request from a factory."""
+        """Return the name of the outermost view that is being called with a request from a factory."""
         name = None
         frame = inspect.currentframe() if self._requests else None
         while frame is not None:
-            code = frame.f_code
-            module = str(frame.f_globals.get("__name__"))
-            may_be_view = code.co_argcount and is_under_test(frame) and not code.co_name.startswith("test")
-            is_decorator = name is not None and "<locals>" in code.co_qualname
-            if module.startswith("django.template."):
+            is_decorator = name is not None and "<locals>" in frame.f_code.co_qualname
+            if _module_of(frame).startswith("django.template."):
                 name = None  # a function that the template engine calls is a context processor, not a view
-            elif may_be_view and not is_decorator:
-                request: Any = frame.f_locals.get(code.co_varnames[0])
-                if self._is_from_factory(request):
-                    name = f"{request.method} {module}.{code.co_qualname}"
+            elif is_under_test(frame) and not self._belongs_to_test(frame) and not is_decorator:
+                name = self._view_in(frame) or name
             frame = frame.f_back
-        return name
+        return self._awaiting_view.get() or name
+
+    def _belongs_to_test(self, frame: FrameType) -> bool:
+        is_fixture = frame.f_back is not None and _module_of(frame.f_back).startswith("_pytest.")
+        return is_fixture or frame.f_code.co_filename == self._test_file()
+
+    def _view_in(self, frame: FrameType) -> str | None:
+        """Return the name of the view if the frame's first argument is such a request, or a view that handles one."""
+        code = frame.f_code
+        first: Any = frame.f_locals.get(code.co_varnames[0]) if code.co_argcount else None
+        if self._is_from_factory(first):
+            return f"{first.method} {_module_of(frame)}.{code.co_qualname}"
+        if issubclass(type(first), _view_class()) and first.view_is_async:
+            request: Any = vars(first).get("request")
+            if self._is_from_factory(request):
+                return f"{request.method} {_name_of(first)}"
+        return None
 
     def _is_from_factory(self, value: object) -> bool:
         """The value may be anything, such as a lazy object that runs a query if it is hashed."""
@@ -94,6 +126,18 @@ class DirectCalls:
         return recording
 
 
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
+def _view_class() -> Any:
+    return importlib.import_module("django.views.generic.base").View
+
+
+def _name_of(view: object) -> str:
+    return f"{type(view).__module__}.{type(view).__name__}"
+
+
 @dataclass
 class _Call(HttpRequest):
     view: Any
@@ -110,7 +154,7 @@ class _Call(HttpRequest):
     @property
     def route(self) -> str:
         """The path of such a request is arbitrary, so the view stands for it."""
-        name = f"{type(self.view).__module__}.{type(self.view).__name__}"
+        name = _name_of(self.view)
         action = getattr(self.view, "action_map", {}).get(self.method.lower())  # of a ViewSet of REST framework
         return f"{name}.{action}" if action else name
 

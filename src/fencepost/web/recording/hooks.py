@@ -52,6 +52,7 @@ class RecordingHooks:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
         self._recorder.test = own_node_id(item)
+        self._recorder.test_file = str(item.path)
         self._recorder.is_in_fixture = True
         if item.path not in self._invariants:
             self._invariants[item.path] = invariants_for(item)

@@ -53,6 +53,7 @@ class Recorder:
         self.results = Results()
         self.test = ""
         """The node id of the test that is running."""
+        self.test_file = ""
         self.is_in_fixture = False
         self.invariants: Invariants = {}
         """Those that apply to the test that is running."""
@@ -64,7 +65,7 @@ class Recorder:
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._candidates: list[Candidate] = []
         self._ordinals: Counter[str] = Counter()
-        self._direct_calls = django_views.DirectCalls(self.record)
+        self._direct_calls = django_views.DirectCalls(self.record, lambda: self.test_file)
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:

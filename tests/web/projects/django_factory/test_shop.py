@@ -1,4 +1,5 @@
 import pytest
+from asgiref.sync import async_to_sync
 from django.template import Engine, RequestContext
 from rest_framework.test import APIRequestFactory
 from shop import views
@@ -36,3 +37,16 @@ def test_open(rf, db):
     request = rf.post("")
     Wallet.objects.create()
     assert views.open_wallet(request).status_code == 200
+
+
+def submit(request, view):
+    return view(request).status_code
+
+
+def test_a_view_that_is_named_like_a_test(post_with_wallet):
+    assert submit(post_with_wallet, views.test_drive) == 200
+
+
+def test_async_views(rf, db):
+    assert async_to_sync(views.open_later)(rf.post("")).status_code == 200
+    assert async_to_sync(views.OpenLater.as_view())(rf.post("")).status_code == 200

@@ -67,4 +67,20 @@ def open_wallet(request):
     return HttpResponse()
 
 
+def test_drive(request):
+    Wallet.objects.create(balance=1)
+    return HttpResponse()
+
+
+async def open_later(request):
+    await Wallet.objects.acreate()
+    return HttpResponse()
+
+
+class OpenLater(View):
+    async def post(self, request):
+        await Wallet.objects.acreate()
+        return HttpResponse()
+
+
 top_up = TopUp.as_view()
