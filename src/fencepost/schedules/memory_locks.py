@@ -23,7 +23,7 @@ PAUSE_TEXT = "(pauses at a lock in memory)"
 
 # For each actor that sleeps in such a lock, a function that tells whether it has woken. The threads of all others ask.
 _sleepers: dict[Actor, Callable[[], bool]] = {}
-_setting_tracer = threading.Lock()
+_settrace_lock = threading.Lock()
 
 
 class MemoryLocks:
@@ -82,6 +82,9 @@ class MemoryLocks:
 
 
 def _set_tracer(tracer: Any) -> None:
-    """Python 3.11 raises ``RuntimeError`` from ``sys.settrace`` while another thread's call runs an audit hook."""
-    with _setting_tracer:
+    """Call ``sys.settrace``, in one thread at a time.
+
+    Python 3.11 raises ``RuntimeError`` if another thread's call is still running an audit hook.
+    """
+    with _settrace_lock:
         sys.settrace(tracer)

@@ -35,11 +35,11 @@ UNRECORDED = Unsuitable(
 
 class DirectCalls:
     def __init__(self, record: Record, test_file: Callable[[], str]) -> None:
-        """``test_file`` returns the path of the running test, whose functions are no views."""
+        """``test_file`` returns the path of the file that contains the running test."""
         self._record = record
         self._test_file = test_file
         self._awaiting_view: ContextVar[str | None] = ContextVar("awaiting_view", default=None)
-        """An asynchronous view runs its statements in a thread, whose stack does not lead to it."""
+        """The name of the asynchronous view that is waiting for ``sync_to_async``, if any."""
         self._requests: weakref.WeakSet[Any] = weakref.WeakSet()
         """Those that a factory has made. As long as there is none, views are left alone."""
 
@@ -75,6 +75,8 @@ class DirectCalls:
             patched(module.RequestFactory, "request", remembering),
             # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
             patched(views, "__init__", intercepting),
+            # An asynchronous view runs its statements in another thread, where the view is not on the stack. So find
+            # its name before the switch. asgiref copies context variables to that thread.
             patched(adapters, "__call__", naming_view),
         ):
             yield
@@ -93,11 +95,15 @@ class DirectCalls:
         return self._awaiting_view.get() or name
 
     def _belongs_to_test(self, frame: FrameType) -> bool:
-        is_fixture = frame.f_back is not None and _module_of(frame.f_back).startswith("_pytest.")
-        return is_fixture or frame.f_code.co_filename == self._test_file()
+        """A test, its helpers and its fixtures may also take a request and write, but they are not views."""
+        is_called_by_pytest = frame.f_back is not None and _module_of(frame.f_back).startswith("_pytest.")
+        return is_called_by_pytest or frame.f_code.co_filename == self._test_file()
 
     def _view_in(self, frame: FrameType) -> str | None:
-        """Return the name of the view if the frame's first argument is such a request, or a view that handles one."""
+        """Return the name of the view that this frame runs for a request from a factory, or None.
+
+        The first argument of a function view is the request. That of an asynchronous class's method is the instance.
+        """
         code = frame.f_code
         first: Any = frame.f_locals.get(code.co_varnames[0]) if code.co_argcount else None
         if self._is_from_factory(first):

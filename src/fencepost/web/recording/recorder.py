@@ -54,6 +54,7 @@ class Recorder:
         self.test = ""
         """The node id of the test that is running."""
         self.test_file = ""
+        """The path of the file that contains that test."""
         self.is_in_fixture = False
         self.invariants: Invariants = {}
         """Those that apply to the test that is running."""
