@@ -17,7 +17,7 @@ from typing import NamedTuple, Self
 import psutil
 
 from fencepost.program.launcher import Launcher
-from fencepost.program.processes import signal_process_tree
+from fencepost.program.processes import descendants_of, signal_process_tree
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     MAX_DATAGRAM_BYTES,
@@ -110,6 +110,7 @@ class Deployment:
         self._times_reached: Counter[str] = Counter()  # by label
         self._pause_at: str | None = None
         self._paused_at: ReachedFailpoint | None = None
+        self._held_jobs: list[ReachedFailpoint] | None = None  # a list only within ``start_together``
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.bind(str(launcher.directory / DEPLOYMENT_SOCKET))
 
@@ -149,6 +150,21 @@ class Deployment:
         """Advance the clock of all workers, and start another one."""
         self.clock.advance(delay_s)
         return self.launcher.start_worker()
+
+    def start_together(self, count: int, timeout_s: float) -> list[psutil.Popen]:
+        """Start several workers. No job ends until each has begun one, or the quickest could run all of them alone."""
+        workers = [self.start_worker() for _ in range(count)]
+        held = self._held_jobs = []
+
+        def is_awaited(worker: psutil.Popen) -> bool:
+            pids = {process.pid for process in (worker, *descendants_of(worker))}
+            return worker.poll() is None and not any(failpoint.report.pid in pids for failpoint in held)
+
+        self.wait(timeout_s, lambda: not any(map(is_awaited, workers)))
+        self._held_jobs = None
+        for failpoint in held:
+            self.resume(failpoint)
+        return workers
 
     def start_paused(
         self,
@@ -250,6 +266,9 @@ class Deployment:
             if failpoint.name == self._pause_at:
                 self._paused_at = failpoint
                 self.board.reports_statements = False  # no later statement is of interest
+            elif self._held_jobs is not None and failpoint.report.kind is WorkerFailpointKind.JOB_START:
+                self._held_jobs.append(failpoint)
+                self.resume(failpoint, FailpointResponse.TAKE_LONG)
             else:
                 self.resume(failpoint)
 

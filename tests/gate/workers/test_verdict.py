@@ -24,6 +24,12 @@ pytestmark = pytest.mark.slow
 
 SHIPPED_LOOP = Path(__file__).parents[3] / "examples" / "worker_loop.py"
 
+ALL_BUT_ONE_ARE_LATE = """
+    try:
+        open("the first worker", "x")
+    except FileExistsError:
+        time.sleep(1)
+"""
 SPAWNING_WORKER = """
 import multiprocessing, os
 
@@ -129,6 +135,11 @@ async def worker():  # after an error it runs the job again, although the first 
                 "together[1]": " if 3 workers run concurrently",
             },
             id="no claim",
+        ),
+        pytest.param(
+            PEEKING_WORKER.replace("    con = connect()", f"{ALL_BUT_ONE_ARE_LATE}    con = connect()"),
+            {"together[1]": " if 3 workers run concurrently"},
+            id="no claim, and late workers",
         ),
     ],
 )

@@ -63,6 +63,10 @@ class WorkerTraits:
         """The extra time for each incomplete job."""
         return max(RECOVERY_S, self.usual_s)
 
+    def barrier_s(self, lease_s: float) -> float:
+        """Return how long the first jobs of concurrent workers may wait for each other. No lease may expire."""
+        return 0 if self.has_long_jobs else min(self.settle_s, lease_s / 2)  # long jobs overlap anyway
+
 
 class WarpedClock(DeploymentClock):
     """A clock that skips the time in which workers are idle, and moves the clock of the storage along with it.

@@ -85,8 +85,8 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
     """
     traits = baseline.traits
     with start_run(target, directory, concurrent_jobs(baseline), target.config.guarantees[TOGETHER], traits) as run:
-        workers = [run.deployment.start_worker() for _ in range(CONCURRENT_WORKERS)]
-        # One worker may complete all jobs before the others start and crash, so do not end this wait early.
+        workers = run.deployment.start_together(CONCURRENT_WORKERS, traits.barrier_s(target.config.lease_s))
+        # A worker may still crash when all jobs are complete, so do not end this wait early.
         run.deployment.wait(traits.settle_s)
         if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
             run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
