@@ -7,10 +7,16 @@ from collections.abc import Iterator
 from unittest import mock
 
 import pytest
+from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 SLICES = 3
 """With a third of the slow tests, ``.ci/run`` takes about an hour on two cores."""
+
+# By default, Hypothesis fails a test if an example is slow to draw or to run, as any example is on a busy machine.
+# Settings inherit from the profile when they are created, which can be before ``pytest_configure``.
+settings.register_profile("untimed", settings(), deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.load_profile("untimed")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -7,7 +7,7 @@ from fencepost.gate.runner import Check, Runner, Status
 from fencepost.gate.techniques.threads import RIVAL_CALLS
 from tests.check_files import write_check_file
 from tests.gate.techniques.counters import counter
-from tests.gate.techniques.support import assert_passed, check_source, run_reproducer
+from tests.gate.techniques.support import assert_passed, check_source, replace_once, run_reproducer
 
 NO_LOCK = "contextlib.nullcontext()"
 THREADS = "THREADS = True\n"
@@ -34,7 +34,9 @@ def test_a_lost_update_is_found_and_reproduced(part, tmp_path):
 
 
 def test_a_lost_update_is_found_at_full_speed(tmp_path):
-    assert check_threads(tmp_path, counter(lock=NO_LOCK), "full speed").status is Status.FAILED
+    # Without a second idle CPU, the other thread runs only while this one blocks, so let it block after its read.
+    source = replace_once(counter(lock=NO_LOCK), ".fetchone()[0]", ".fetchone()[0]; threading.Event().wait(0.01)")
+    assert check_threads(tmp_path, source, "full speed").status is Status.FAILED
 
 
 @pytest.mark.slow
