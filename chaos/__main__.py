@@ -1,28 +1,17 @@
-"""The command line: run every experiment, and print a row for each."""
+"""The command line: run the selected experiments, and print a row for each."""
 
 import argparse
 import signal
 import sys
 import textwrap
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from functools import partial
+from itertools import groupby
 from pathlib import Path
 from random import Random
 
-from chaos.experiments import (
-    claim_concurrently,
-    die_after_sending,
-    die_before_ack,
-    kill_at_hook,
-    kill_while_creating,
-    leave_hot_journal,
-)
 from chaos.process import Failure
-from chaos.targets import Client, Target, Worker
-from chaos.trial import new_trial
+from chaos.runner import DEFAULT_RESULTS, DEFAULT_ROUNDS, Experiment, experiments_on, why_untestable
+from chaos.targets import selected_targets
 
-PROJECT_ROOT = Path(__file__).parents[1]
 NAME_WIDTH = 38
 
 EXIT_PASSED = 0
@@ -37,52 +26,55 @@ model. By default, the project's own two files are tested. Exit status: 0 if all
 """
 
 
-@dataclass(frozen=True)
-class Experiment:
-    """One row of the output."""
-
-    name: str
-    run: Callable[[], str]
-
-
 def main(argv: list[str] | None = None) -> int:
     """Run the command, and return its exit status."""
     options = parse_options(argv)
-    targets = selected_targets(options)
+    targets = selected_targets(options.worker, options.client)
+    experiments = [each for target in targets for each in experiments_on(target, options.seed, options.rounds)]
+    for text in options.keywords:
+        if not matching(experiments, [text]):
+            return refuse(f"no experiment has {text!r} in its name; --list shows the names")
+    if options.keywords:
+        experiments = matching(experiments, options.keywords)
+    if options.list:
+        print(*(experiment.title for experiment in experiments), sep="\n")
+        return EXIT_PASSED
     for target in targets:
-        try:
-            with new_trial(target) as trial, trial.start_process():
-                pass
-        except Failure as failure:
-            print(f"error: cannot test {target.file}: {failure}", file=sys.stderr)
-            return EXIT_BAD_INPUT
+        if reason := why_untestable(target):
+            return refuse(reason)
 
     print(f"seed {options.seed}", flush=True)
     outcomes = []
-    for target in targets:
+    for target, group in groupby(experiments, key=lambda experiment: experiment.target):
         print(f"\n{target.file.name}", flush=True)
-        outcomes += [run_and_print(experiment) for experiment in experiments(target, options.seed, options.rounds)]
+        outcomes += [run_and_print(experiment, options.results) for experiment in group]
     print(f"\n{outcomes.count(True)} passed, {outcomes.count(False)} failed")
-    if all(outcomes):
-        return EXIT_PASSED
-    print(f"to reproduce, run the same command with --seed {options.seed}")
-    return EXIT_FAILED
+    return EXIT_PASSED if all(outcomes) else EXIT_FAILED
 
 
 def parse_options(argv: list[str] | None) -> argparse.Namespace:
     """Parse and validate the command line."""
     parser = argparse.ArgumentParser(prog="python -m chaos", description=DESCRIPTION)
-    parser.add_argument("--worker", type=Path, metavar="PATH", help="lease queue solution to test")
-    parser.add_argument("--client", type=Path, metavar="PATH", help="event receiver solution to test")
-    parser.add_argument(
-        "--seed",
-        type=int,
-        default=Random().randrange(1_000_000),
-        metavar="N",
-        help="random seed (default: chosen at random)",
+    add = parser.add_argument
+    add("--worker", type=Path, metavar="PATH", help="lease queue solution to test")
+    add("--client", type=Path, metavar="PATH", help="event receiver solution to test")
+    add("--list", action="store_true", help="print the names of the experiments instead of running them")
+    add(
+        "-k",
+        dest="keywords",
+        action="append",
+        default=[],
+        metavar="TEXT",
+        help="select the experiments whose names contain TEXT, ignoring case; may be repeated",
     )
-    parser.add_argument(
-        "--rounds", type=int, default=5, metavar="N", help="number of kills per hook (default: %(default)s)"
+    add("--seed", type=int, default=Random().randrange(1_000_000), metavar="N", help="random seed (default: a new one)")
+    add("--rounds", type=int, default=DEFAULT_ROUNDS, metavar="N", help="kills per hook (default: %(default)s)")
+    add(
+        "--results",
+        type=Path,
+        default=DEFAULT_RESULTS,
+        metavar="DIR",
+        help="directory for the databases of failed experiments (default: %(default)s)",
     )
     options = parser.parse_args(argv)
     if options.rounds < 1:
@@ -93,39 +85,26 @@ def parse_options(argv: list[str] | None) -> argparse.Namespace:
     return options
 
 
-def selected_targets(options: argparse.Namespace) -> list[Target]:
-    """Return the files that the options name, or else the project's own."""
-    targets: list[Target] = []
-    if options.worker:
-        targets.append(Worker(options.worker))
-    if options.client:
-        targets.append(Client(options.client))
-    return targets or [Worker(PROJECT_ROOT / "worker.py"), Client(PROJECT_ROOT / "client.py")]
+def matching(experiments: list[Experiment], keywords: list[str]) -> list[Experiment]:
+    """Return the experiments whose titles contain any of these texts."""
+    return [each for each in experiments if any(text.lower() in each.title.lower() for text in keywords)]
 
 
-def experiments(target: Target, seed: int, rounds: int) -> Iterator[Experiment]:
-    """Yield an experiment for every fault hook, and then the other experiments for this program."""
-    for operation, hooks in target.model.HOOKS.items():
-        for hook in hooks:
-            random = Random(f"{seed} {operation} {hook}")  # one per row, so that a failure cannot affect other rows
-            run = partial(kill_at_hook, target, operation, hook, rounds, random)
-            yield Experiment(f"SIGKILL {operation} at {hook}", run)
-    yield Experiment("SIGKILL while creating the tables", partial(kill_while_creating, target))
-    yield Experiment("SIGKILL leaves a hot journal", partial(leave_hot_journal, target))
-    if isinstance(target, Worker):
-        yield Experiment("two processes claim concurrently", partial(claim_concurrently, target))
-        yield Experiment("a worker dies after sending", partial(die_after_sending, target))
-    else:
-        yield Experiment("a client dies before its ACK", partial(die_before_ack, target))
+def refuse(message: str) -> int:
+    """Report invalid input, and return the exit status for it."""
+    print(f"error: {message}", file=sys.stderr)
+    return EXIT_BAD_INPUT
 
 
-def run_and_print(experiment: Experiment) -> bool:
+def run_and_print(experiment: Experiment, results: Path) -> bool:
     """Run an experiment, print its row, and return whether it passed."""
     try:
         summary = experiment.run()
     except Failure as failure:
+        kept = experiment.keep_database(failure, results)
+        details = [*failure.history, f"=> {failure}", kept, f"reproduce: {experiment.command}"]
         print(f"  FAIL  {experiment.name}")
-        print(textwrap.indent("\n".join([*failure.history, f"=> {failure}"]), prefix=" " * 10), flush=True)
+        print(textwrap.indent("\n".join(details), prefix=" " * 10), flush=True)
         return False
     print(f"  ok    {experiment.name:<{NAME_WIDTH}} {summary}", flush=True)
     return True

@@ -58,7 +58,7 @@ def _crash(trial: Trial, setup: list[Call], fatal_call: Call, hook: str) -> None
         trial.log(f"{fatal_call}, to be killed at {hook}")
         victim.begin(fatal_call)
         victim.run_to_hook(hook)
-        victim.kill()
+        trial.kill(victim)
 
 
 def _recover(trial: Trial, fatal_call: Call) -> None:
@@ -113,7 +113,9 @@ def _crash_while_opening(trial: Trial, statements: int) -> bool:
     with new_trial(trial.target) as elsewhere, elsewhere.start_process() as victim:
         trial.log(f"a process opens a new file, to be killed at SQL statement number {statements}")
         victim.begin(partial(_open_step_by_step, trial.target, trial.database))
-        return _advance(victim, statements)
+        is_running = _advance(victim, statements)
+        trial.kill(victim)
+        return is_running
 
 
 def _advance(process: Process, steps: int) -> bool:
@@ -150,7 +152,7 @@ def leave_hot_journal(target: Target) -> str:
         trial.log("a process deletes all rows, to be killed before its COMMIT")
         victim.begin(partial(_overflow_the_cache, trial.database, trial.state._fields))
         victim.run_to_hook("before-commit")
-        victim.kill()
+        trial.kill(victim)
 
         if isinstance(target, Worker):
             trial.log(f"run_file as bob at {START_MS} ms")
@@ -244,7 +246,7 @@ def die_after_sending(target: Target) -> str:
         trial.log(f"run_file as alice at {START_MS} ms, to be killed after sending")
         alice.begin(partial(deliver, "alice", START_MS))
         alice.run_to_hook("after-send")
-        alice.kill()
+        trial.kill(alice)
         trial.apply_to_model(ALICE_CLAIMS)
         trial.check_rows()
 
@@ -271,7 +273,7 @@ def _run_file(database: Path, port: int | None, owner: str, now_ms: int, worker:
         pause("after-send")
         return accepted
 
-    return worker.run_file(database, owner, lambda: now_ms, send, JITTER, LEASE_MS)
+    return worker.run_file(str(database), owner, lambda: now_ms, send, JITTER, LEASE_MS)
 
 
 # A client dies before its ACK
@@ -294,7 +296,7 @@ def die_before_ack(target: Target) -> str:
         for line in publisher.lines:
             first.run_to_hook("after-commit")
             trial.apply_to_model(Call("consume_line", line))
-        first.kill()
+        trial.kill(first)
         _check_session(publisher, b"RESUME -1\nACK 0\n")
         trial.check_rows()
 
@@ -310,7 +312,7 @@ def die_before_ack(target: Target) -> str:
 
 def _run_client(database: Path, port: int, client: ModuleType, pause: Fault) -> object:
     """Receive events until the publisher closes the connection. This runs in a child process."""
-    return asyncio.run(client.run_client(database, HOST, port, TIMEOUT_S, pause))
+    return asyncio.run(client.run_client(str(database), HOST, port, TIMEOUT_S, pause))
 
 
 def _check_session(publisher: Publisher, expected: object) -> None:

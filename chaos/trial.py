@@ -11,6 +11,8 @@ from pathlib import Path
 from chaos.process import Failure, Process, Raised, Result, Returned, start_process, uninterrupted
 from chaos.targets import Call, State, Target
 
+DATABASE_NAME = "chaos.db"
+
 
 class Trial:
     """A new database and its model. The ``check_`` methods raise ``Failure`` where the two disagree."""
@@ -20,10 +22,19 @@ class Trial:
         self.database = database
         self.state: State = target.model.State()
         self.history: list[str] = []
+        self.files_after_kill: dict[str, bytes] = {}
 
     def start_process(self) -> AbstractContextManager[Process]:
         """Start a process that has the database open until the ``with`` block ends."""
         return start_process(self.target, self.database)
+
+    def kill(self, process: Process) -> None:
+        """Kill a process, and save the files that it leaves: the next connection rolls back and deletes the journal."""
+        process.kill()
+        self.files_after_kill = self.read_files()
+
+    def read_files(self) -> dict[str, bytes]:
+        return {file.name: file.read_bytes() for file in database_files(self.database.parent)}
 
     def log(self, event: str) -> None:
         """Add a line to the history that is printed if the trial fails."""
@@ -61,16 +72,22 @@ class Trial:
                     raise Failure(f"wrong row in {table}\nactual:   {actual_row}\nexpected: {expected_row}")
 
 
+def database_files(directory: Path) -> list[Path]:
+    """Return the database in a directory, and the files that SQLite keeps next to it."""
+    return sorted(file for file in directory.glob(f"{DATABASE_NAME}*") if file.is_file())
+
+
 @contextmanager
 def new_trial(target: Target) -> Iterator[Trial]:
-    """Run a trial in a temporary directory. If it fails, attach its history to the failure."""
+    """Run a trial in a temporary directory. If it fails, attach its history and its files to the failure."""
     with uninterrupted():
         directory = tempfile.TemporaryDirectory(prefix="chaos-")
-    trial = Trial(target, Path(directory.name, "chaos.db"))
+    trial = Trial(target, Path(directory.name, DATABASE_NAME))
     try:
         yield trial
     except Failure as failure:
         failure.history = trial.history
+        failure.files = trial.files_after_kill or trial.read_files()
         raise
     finally:
         with uninterrupted():  # or Ctrl-C could leave half of the directory behind

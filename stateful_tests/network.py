@@ -1,10 +1,10 @@
-"""Runs ``run_client`` against a publisher on a real loopback connection, without waiting for its timeouts."""
+"""Runs ``run_client`` against a publisher on a real loopback connection."""
 
 import asyncio
 import selectors
 import socket
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -18,6 +18,28 @@ IDLE_S = 0.005  # data that was sent over the loopback interface has arrived by 
 BUFFER_BYTES = 1024  # so that a publisher which does not read soon blocks the client
 
 Publisher = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+
+
+def answers_to(client: ModuleType, path: Path, lines: list[bytes]) -> bytes:
+    """Connect ``run_client`` to a publisher that sends these lines. Return everything that the publisher gets back."""
+
+    async def run() -> bytes:
+        received = asyncio.get_running_loop().create_future()
+
+        async def publish(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            # Closing with unread data resets the connection and can discard the ACKs, so send everything at once.
+            writer.write(b"".join(lines))
+            writer.write_eof()
+            with closing(writer):
+                received.set_result(await reader.read())
+
+        async with await asyncio.start_server(publish, "127.0.0.1", 0) as server:
+            host, port = server.sockets[0].getsockname()
+            with suppress(client.BadLine, client.Conflict, client.Gap):  # each shows as a missing ACK
+                await client.run_client(str(path), host, port, TIMEOUT_S)
+            return await asyncio.wait_for(received, TIMEOUT_S)
+
+    return asyncio.run(run())
 
 
 class _SkippingSelector(selectors.DefaultSelector):
@@ -71,7 +93,7 @@ def run_session(
     timeout_s: float = TIMEOUT_S,
     fault: Fault | None = None,
 ) -> Session:
-    """Call ``run_client``, and wait for both sides to end. Without a publisher, connecting takes forever."""
+    """Call ``run_client``, and let both sides end, skipping idle time. Without a publisher, it never connects."""
     loop = _Loop(reachable=publisher is not None)
     writers = []
     publishing = []
@@ -85,7 +107,7 @@ def run_session(
         listener = socket.create_server(("127.0.0.1", 0))
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
         async with await asyncio.start_server(accept, sock=listener, limit=BUFFER_BYTES):
-            call = asyncio.ensure_future(client.run_client(path, *listener.getsockname(), timeout_s, fault))
+            call = asyncio.ensure_future(client.run_client(str(path), *listener.getsockname(), timeout_s, fault))
             await asyncio.wait([call], timeout=FOREVER_S)
             elapsed_s = loop.time()
             call.cancel()

@@ -5,6 +5,7 @@ import tempfile
 from collections.abc import Callable
 from enum import Enum
 from pathlib import Path
+from unittest.mock import Mock
 
 import psutil
 from hypothesis import Phase, settings
@@ -12,7 +13,6 @@ from hypothesis import Phase, settings
 SETTINGS = settings(
     max_examples=200,
     stateful_step_count=15,  # many short sequences find more than a few long ones
-    deadline=None,
     derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
     print_blob=True,
     phases=set(settings().phases) - {Phase.explain},  # it takes longer than all other phases together
@@ -26,6 +26,45 @@ def temporary_directory() -> tempfile.TemporaryDirectory[str]:
     """Create a directory, in memory if possible: on a disk, the tests would mostly wait for fsync."""
     parent = RAM_DISK if os.access(RAM_DISK, os.W_OK) else None
     return tempfile.TemporaryDirectory(prefix="stateful-", dir=parent)
+
+
+class Cancelled(BaseException):
+    """Like KeyboardInterrupt, this is not caught by ``except Exception``."""
+
+
+class Bare:
+    """A callback that is no function: it has no name, takes no keywords, and is falsy."""
+
+    def __init__(self, result: object = None) -> None:
+        self.result = result
+        self.arguments: list[object] = []
+
+    def __call__(self, *arguments: object) -> object:
+        self.arguments += arguments
+        return self.result
+
+    def __bool__(self) -> bool:
+        return False
+
+
+class Returning:
+    """A callback that returns each of these values in turn, or raises it if it is an exception."""
+
+    def __init__(self, *results: object) -> None:
+        self.results = results
+        self.mock = Mock(side_effect=results)
+
+    def __call__(self, *arguments: object) -> object:
+        return self.mock(*arguments)
+
+    def __repr__(self) -> str:
+        return f"Returning({', '.join(map(_source_of, self.results))})"
+
+
+def _source_of(value: object) -> str:
+    if not isinstance(value, type):
+        return repr(value)
+    return value.__name__ if value.__module__ == "builtins" else f"worker.{value.__name__}"
 
 
 def result_of(call: Callable[[], object], errors: type[Enum]) -> object:
@@ -57,4 +96,6 @@ def assert_same(actual: object, expected: object, name: str) -> None:
             assert_same(actual[index], expected[index], part)
 
     if type(actual) is not type(expected) or actual != expected:
-        raise AssertionError(f"{name} is {actual!r}, expected {expected!r}")
+        outcome = f"raises {actual.value}" if isinstance(actual, Enum) else f"is {actual!r}"  # see ``result_of``
+        wanted = expected.value if isinstance(expected, Enum) else repr(expected)
+        raise AssertionError(f"{name} {outcome}, expected {wanted}")

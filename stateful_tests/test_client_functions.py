@@ -21,6 +21,8 @@ TYPOS = [b"0", b"+", b"-", b"_", b" ", b"\t", b"\r", b"\n", b"e", "\N{ARABIC-IND
 
 
 def check_line(client, line):
+    if len(line) == model.MAX_LINE_BYTES + 1:
+        return  # the exercise does not say whether the LF counts
     event = model.parse_line(line)
     expected = model.Error.BAD_LINE if event is None else tuple(event)
     result = result_of(lambda: client.parse_line(line), model.Error)
@@ -36,8 +38,7 @@ def test_a_line_and_every_typo_in_it_are_parsed_as_the_model_does(client, event)
     for position in range(len(line) + 1):
         for typo in TYPOS:
             for changed in (line[:position] + typo + line[position:], line[:position] + typo + line[position + 1 :]):
-                if len(changed) != model.MAX_LINE_BYTES + 1:  # the exercise does not say whether the LF counts
-                    check_line(client, changed)
+                check_line(client, changed)
 
 
 def test_a_bad_line_is_a_value_error(client):
@@ -75,13 +76,13 @@ def test_replay_returns_at_most_16_events(client):
 
 
 def test_a_new_store_is_the_file_at_the_path_and_has_no_implicit_transactions(client, path):
-    with closing(client.open_store(path)) as con:
+    with closing(client.open_store(str(path))) as con:
         assert con.isolation_level is None
     assert_same(Client.read_committed(path), model.State(), "rows")
 
 
 def test_seq_is_the_key_of_the_ledger(client, path):
-    with closing(client.open_store(path)) as con, pytest.raises(sqlite3.IntegrityError):
+    with closing(client.open_store(str(path))) as con, pytest.raises(sqlite3.IntegrityError):
         con.execute("INSERT INTO ledger (seq, delta) VALUES (5, 1), (5, 2)")
 
 

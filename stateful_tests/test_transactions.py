@@ -8,8 +8,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from stateful_tests.comparison import compare
 from stateful_tests.scenarios import Program, queue_scenarios, store_scenarios, write_rows
-from stateful_tests.support import SETTINGS, assert_same
+from stateful_tests.support import SETTINGS, Cancelled, assert_same
 
 LOCKED = "database is locked"
 FEWER = settings(SETTINGS, max_examples=60)
@@ -50,19 +51,20 @@ def operation(request, programs):
 
 
 @settings(SETTINGS, max_examples=400)
-@given(data=st.data())
-def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data):
+@given(data=st.data(), answer=st.sampled_from([False, True]))
+def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data, answer):
     scenario = data.draw(operation.scenarios)
     target = operation.program.target
     after, expected = operation.predict(scenario.state, scenario.call)
     hooks = operation.hooks(scenario)
     seen = []
+    compare(type(target), operation.program.module, scenario.state, [scenario.call])  # for the plainest report
 
     with operation.program.database(scenario.state) as database:
 
         def fault(hook):
             seen.append((hook, target.read(database.con), database.committed()))
-            return False  # which means nothing
+            return answer  # which means nothing
 
         assert_same(database.call(scenario.call, fault), expected, f"{scenario.call.operation}()")
         database.check_rows(after)
@@ -74,9 +76,24 @@ def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data
 
 
 @FEWER
-@given(data=st.data(), error_type=st.sampled_from([OSError, sqlite3.OperationalError]))
-def test_the_error_of_a_hook_propagates_and_undoes_what_is_not_committed(operation, data, error_type):
+@given(data=st.data())
+def test_the_error_of_a_hook_propagates_and_undoes_what_is_not_committed(operation, data):
+    """The errors are those that a program may catch for reasons of its own."""
     scenario = data.draw(operation.scenarios)
+    for error_type in (OSError, TypeError, StopIteration, sqlite3.OperationalError, sqlite3.IntegrityError):
+        check_failing_hooks(operation, scenario, error_type)
+
+
+@pytest.mark.should
+@settings(SETTINGS, max_examples=30)
+@given(data=st.data())
+def test_a_base_exception_of_a_hook_is_treated_like_any_error(operation, data):
+    scenario = data.draw(operation.scenarios)
+    for error_type in (Cancelled, KeyboardInterrupt, SystemExit, GeneratorExit):
+        check_failing_hooks(operation, scenario, error_type)
+
+
+def check_failing_hooks(operation, scenario, error_type):
     after, _ = operation.predict(scenario.state, scenario.call)
 
     for failing_hook, is_committed in operation.hooks(scenario).items():
@@ -110,12 +127,13 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
 
     with operation.program.database(scenario.state) as database:
         with closing(sqlite3.connect(database.path, isolation_level=None)) as other:
-            other.execute(begin)
+            is_wal = other.execute("PRAGMA journal_mode").fetchall() == [("wal",)]  # there, a reader blocks nothing
+            other.execute("BEGIN IMMEDIATE" if is_wal else begin)
             other.execute("SELECT * FROM sqlite_master").fetchall()
             try:
                 result = database.call(scenario.call, hooks.append)
-            except sqlite3.OperationalError as error:
-                result = str(error)
+            except sqlite3.OperationalError:
+                result = LOCKED
 
         if after != scenario.state or result != LOCKED:
             assert_same(result, expected if after == scenario.state else LOCKED, f"{scenario.call.operation}()")

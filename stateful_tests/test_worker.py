@@ -1,19 +1,19 @@
 """``worker.py`` returns the same results as its reference model, and leaves the same rows in its SQLite file."""
 
-from pathlib import Path
-
 from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multiple, precondition, rule
 
 import worker
-from chaos.targets import Worker
+from chaos.targets import Call, Worker
 from model import worker as model
-from stateful_tests.support import SETTINGS, assert_same, result_of, temporary_directory
+from stateful_tests.comparison import Comparison
+from stateful_tests.support import SETTINGS
+from stateful_tests.transcript import REOPEN
 
 # Few names and short times, so that calls often hit the same job, the end of a lease, or a deadline.
 JOB_IDS = st.sampled_from("abcd")
 OWNERS = st.sampled_from("vw")
-TTLS = st.integers(1, 20)
+TTLS = st.sampled_from([20, *range(1, 20)])  # shrinks to a long life, which needs no further call to extend it
 LEASES = st.integers(1, 9)
 ELAPSED = st.integers(-1, 2)  # time can go backward, because the clocks of two workers differ
 
@@ -33,29 +33,18 @@ class LeaseQueueMachine(RuleBasedStateMachine):
 
     def __init__(self):
         super().__init__()
-        self.directory = temporary_directory()
-        self.path = Path(self.directory.name, "queue.db")
-        self.con = self.worker.open_queue(self.path)
-        self.state = model.State()
-        self.previous_state = self.state
+        self.queue = Comparison(Worker, self.worker, model.State())
         self.now_ms = 0
 
     def teardown(self):
-        self.con.close()
-        self.directory.cleanup()
+        self.queue.close()
 
     def advance_clock(self, elapsed_ms):
         self.now_ms = max(0, self.now_ms + elapsed_ms)
         return self.now_ms
 
-    def advance_model(self, operation, *arguments):
-        """Apply an operation of the model, and return the result that the real call must have."""
-        self.previous_state = self.state
-        self.state, expected = operation(self.state, *arguments)
-        return expected
-
     def count_jobs(self, *statuses):
-        return len([job for job in self.state.jobs if job.status in statuses])
+        return len([job for job in self.queue.state.jobs if job.status in statuses])
 
     # Rules. A sequence is short, so preconditions rule out most calls that would have no effect.
 
@@ -69,23 +58,18 @@ class LeaseQueueMachine(RuleBasedStateMachine):
     )
     def enqueue(self, job_id, qty, elapsed_ms, ttl_ms, max_attempts):
         now_ms = self.advance_clock(elapsed_ms)
-        event = {"id": job_id, "qty": qty}
-        expected = self.advance_model(model.enqueue, job_id, qty, now_ms, ttl_ms, max_attempts)
-        actual = result_of(lambda: self.worker.enqueue(self.con, event, now_ms, ttl_ms, max_attempts), model.Error)
-        assert_same(actual, expected, "enqueue()")
+        self.queue.check_call(Call("enqueue", job_id, qty, now_ms, ttl_ms, max_attempts))
 
     @precondition(lambda self: self.count_jobs("pending", "leased") > 0)
     @rule(target=tickets, owner=OWNERS, elapsed_ms=ELAPSED, lease_ms=LEASES)
     def claim(self, owner, elapsed_ms, lease_ms):
         now_ms = self.advance_clock(elapsed_ms)
-        ticket = self.advance_model(model.claim, owner, now_ms, lease_ms)
-        actual = self.worker.claim(self.con, owner, now_ms, lease_ms)
-        assert model.live_leases_are_kept(self.previous_state, self.state, now_ms)
-        if ticket is None:
-            assert_same(actual, None, "claim()")
+        result = self.queue.check_call(Call("claim", owner, now_ms, lease_ms))
+        assert model.live_leases_are_kept(self.queue.previous_state, self.queue.state, now_ms)
+        if result is None:
             return multiple()  # adds nothing to the bundle
-        assert_same(actual, ticket._asdict(), "claim()")
-        assert model.token_is_new(self.previous_state, ticket)
+        ticket = model.Lease(**result)
+        assert model.token_is_new(self.queue.previous_state, ticket)
         return ticket
 
     @precondition(lambda self: self.count_jobs("leased") > 0)
@@ -100,17 +84,13 @@ class LeaseQueueMachine(RuleBasedStateMachine):
         now_ms = self.advance_clock(elapsed_ms)
         if forged_field is not None:
             ticket = forge(ticket, forged_field)
-        expected = self.advance_model(model.finish, ticket, outcome, now_ms, delay_ms)
-        actual = self.worker.finish(self.con, ticket._asdict(), outcome, now_ms, delay_ms)
-        assert_same(actual, expected, "finish()")
+        self.queue.check_call(Call("finish", ticket, outcome, now_ms, delay_ms))
 
     @precondition(lambda self: self.count_jobs("dead") > 0)
     @rule(job_id=JOB_IDS, elapsed_ms=ELAPSED, ttl_ms=TTLS)
     def redrive(self, job_id, elapsed_ms, ttl_ms):
         now_ms = self.advance_clock(elapsed_ms)
-        expected = self.advance_model(model.redrive, job_id, now_ms, ttl_ms, "why")
-        actual = result_of(lambda: self.worker.redrive(self.con, job_id, now_ms, ttl_ms, "why"), model.Error)
-        assert_same(actual, expected, "redrive()")
+        self.queue.check_call(Call("redrive", job_id, now_ms, ttl_ms, "why"))
 
     @precondition(lambda self: self.count_jobs("pending", "leased") > 0)
     @rule(
@@ -124,41 +104,23 @@ class LeaseQueueMachine(RuleBasedStateMachine):
     def run_once(self, owner, elapsed_ms, response, send_ms, jitter, lease_ms):
         claim_ms = self.advance_clock(elapsed_ms)
         finish_ms = self.advance_clock(send_ms)
-        readings = [claim_ms, finish_ms]
-        exceptions = {"Retryable": self.worker.Retryable, "Permanent": self.worker.Permanent, "KeyError": KeyError}
-
-        def clock():
-            return readings.pop(0)
-
-        def send(_event):
-            if response in exceptions:
-                raise exceptions[response]
-            return response
-
-        expected = self.advance_model(model.run_once, owner, claim_ms, response, finish_ms, jitter, lease_ms)
-        actual = result_of(lambda: self.worker.run_once(self.con, owner, clock, send, jitter, lease_ms), model.Error)
-        assert_same(actual, expected, "run_once()")
+        self.queue.check_call(Call("run_once", owner, claim_ms, response, finish_ms, jitter, lease_ms))
 
     @rule()
     def reopen(self):
-        self.con.close()
-        self.con = self.worker.open_queue(self.path)
+        self.queue.check_call(REOPEN)
 
     # Invariants
 
     @invariant()
-    def rows_match_the_model(self):
-        assert_same(Worker.read_committed(self.path), self.state, "rows")
-
-    @invariant()
-    def no_transaction_is_left_open(self):
-        assert not self.con.in_transaction
+    def committed_rows_match_the_model(self):
+        self.queue.check_rows()
 
     @invariant()
     def model_keeps_its_invariants(self):
-        assert model.tokens_never_decrease(self.previous_state, self.state)
-        assert model.done_jobs_never_change(self.previous_state, self.state)
-        assert model.redrives_are_audited(self.previous_state, self.state)
+        assert model.tokens_never_decrease(self.queue.previous_state, self.queue.state)
+        assert model.done_jobs_never_change(self.queue.previous_state, self.queue.state)
+        assert model.redrives_are_audited(self.queue.previous_state, self.queue.state)
 
 
 TestLeaseQueue = LeaseQueueMachine.TestCase

@@ -2,8 +2,12 @@
 
 import copy
 import math
-from collections import OrderedDict
+import sqlite3
+from collections import OrderedDict, UserDict
+from contextlib import closing
 from dataclasses import dataclass
+from decimal import Decimal
+from fractions import Fraction
 
 import pytest
 from hypothesis import example, given
@@ -35,18 +39,21 @@ class Values:
 
 
 def integers(low, high):
-    return Values([low, high], [low - 1, high + 1, 10**30, True, float(high), Int(high), str(high), None])
+    return Values([low, high], [low - 1, high + 1, 10**30, True, False, float(high), Int(high), str(high), None])
 
 
 TIMES = integers(0, LAST_TIME_MS)
 DURATIONS = integers(1, 60_000)
 QUANTITIES = integers(1, 1000)
 ATTEMPTS = integers(1, 16)
-RATIOS = Values([0, 1, 0.0, 1.0], [-0.01, math.nextafter(1, 2), 10**400, math.nan, math.inf, True, Float(1), "1", None])
+RATIOS = Values(
+    [0, 1, 0.0, 1.0],
+    [-0.01, math.nextafter(1, 2), 10**400, math.nan, math.inf, True, Float(1), Fraction(1), Decimal(1), "1", None],
+)
 NOT_ASCII = ["\N{GREEK SMALL LETTER PI}", "\N{ARABIC-INDIC DIGIT ONE}", "\N{KELVIN SIGN}"]
 IDENTIFIERS = Values(
     ["x", "azAZ09_-", "x" * 64],
-    ["", "x" * 65, "x\n", " x", "x y", "x^", "x.", *NOT_ASCII, Str("x"), b"x", 7, None],
+    ["", "x" * 65, "x\n", " x", "x y", "x^", "x.", "x\0", *NOT_ASCII, Str("x"), b"x", 7, None],
 )
 
 EVENT = {"id": "new", "qty": 5}
@@ -55,7 +62,9 @@ TICKET = {"id": "leased", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lea
 
 def dicts(valid):
     fewer_keys = [{key: valid[key] for key in valid if key != missing} for missing in valid]
-    return Values([dict(reversed(valid.items()))], [*fewer_keys, valid | {"more": 1}, list(valid.items()), None])
+    other_keys = [valid | {"more": 1}, valid | {7: 1}, fewer_keys[0] | {"other": 1}]
+    other_types = [UserDict(valid), list(valid), list(valid.items()), None]
+    return Values([dict(reversed(valid.items()))], [*fewer_keys, *other_keys, *other_types])
 
 
 VALID_ARGUMENTS = {
@@ -87,7 +96,7 @@ PARAMETERS = {
     "finish.ticket.token": integers(1, 10**15),
     "finish.ticket.attempt": ATTEMPTS,
     "finish.ticket.lease_until": integers(1, 10**15),
-    "finish.outcome": Values(["ok", "retry", "permanent"], ["OK", "done", "", b"ok", True, None]),
+    "finish.outcome": Values(["ok", "retry", "permanent"], ["OK", "done", "", b"ok", ["ok"], True, None]),
     "finish.now_ms": TIMES,
     "finish.delay_ms": integers(0, 60_000),
     "redrive.job_id": IDENTIFIERS,
@@ -113,6 +122,8 @@ READY = queue_of(("leased", "leased"), ("pending", "pending"), ("dead", "dead"))
 """Every call with valid arguments changes this state."""
 IDLE = queue_of(("new", "done"))
 """No call changes this state, so an argument that is checked only where it is used goes unnoticed."""
+CONFLICTING = model.State((queue_of(("new", "pending")).jobs[0]._replace(qty=6, deadline=1),))
+"""Here an enqueue raises Conflict, and a claim only quarantines a job. Neither may come before the validation."""
 
 
 def check_arguments_are_kept(worker, con, function, arguments):
@@ -148,14 +159,26 @@ def test_the_bounds_are_accepted(programs, worker, parameter):
 
 @pytest.mark.parametrize("parameter", PARAMETERS)
 def test_an_invalid_argument_raises_value_error_and_changes_nothing(programs, worker, parameter):
-    for value in PARAMETERS[parameter].invalid:
-        states = [READY, IDLE]
-        if parameter == "redrive.job_id" and isinstance(value, str):
-            states.append(queue_of((str(value), "dead")))  # without such a job, the error is a ValueError anyway
-        for state in states:
-            with programs["worker"].database(state) as database:
+    values = PARAMETERS[parameter].invalid
+    states = [READY, IDLE, CONFLICTING]
+    if parameter == "redrive.job_id":  # without such a job, the error is a ValueError anyway
+        states.append(queue_of(*((str(value), "dead") for value in values)))
+    for state in states:
+        with programs["worker"].database(state) as database:
+            for value in values:
+                changes = database.con.total_changes  # this also counts those that are rolled back
                 assert is_rejected(worker, database.con, parameter, value), f"{parameter} = {value!r} is accepted"
+                assert database.con.total_changes == changes, f"{parameter} = {value!r} is rejected after a change"
                 database.check_rows(state)
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("parameter", PARAMETERS)
+def test_an_invalid_argument_is_rejected_before_the_database_is_locked(programs, worker, parameter):
+    with programs["worker"].database(READY) as database, closing(sqlite3.connect(database.path)) as other:
+        other.execute("BEGIN EXCLUSIVE")
+        for value in PARAMETERS[parameter].invalid:
+            assert is_rejected(worker, database.con, parameter, value), f"{parameter} = {value!r} is accepted"
 
 
 def is_rejected(worker, con, parameter, value):
@@ -164,6 +187,11 @@ def is_rejected(worker, con, parameter, value):
     except ValueError:
         return True
     return False
+
+
+def test_the_order_of_the_keys_of_a_ticket_does_not_matter(programs, worker):
+    with programs["worker"].database(READY) as database:
+        assert worker.finish(database.con, dict(reversed(TICKET.items())), "ok", 10) == "done"
 
 
 def test_the_defaults_are_three_attempts_a_lease_of_one_second_and_no_delay(programs, worker):
@@ -186,12 +214,19 @@ def test_the_errors_are_exceptions(worker):
     bounds=st.lists(st.integers(1, 60_000), min_size=2, max_size=2).map(sorted),
     jitter=st.sampled_from([0, 1]) | st.floats(0, 1),
 )
+@example(attempt=1, bounds=[100, 100], jitter=0.29)  # the product is a hair below 29
 @example(attempt=16, bounds=[1, 60_000], jitter=1)
 @example(attempt=16, bounds=[60_000, 60_000], jitter=1)
 def test_retry_delay_matches_the_model(worker, attempt, bounds, jitter):
     base_ms, cap_ms = bounds
     expected = model.retry_delay(attempt, base_ms, cap_ms, jitter)
     assert_same(worker.retry_delay(attempt, base_ms, cap_ms, jitter), expected, "retry_delay()")
+
+
+def test_a_valid_call_of_retry_delay_does_not_make_an_equal_one_valid(worker):
+    worker.retry_delay(1, 100, 1000, 1)
+    with pytest.raises(ValueError):  # noqa: PT011 - the exercise specifies no message
+        worker.retry_delay(1.0, 100, 1000, 1)
 
 
 def test_the_cap_of_a_delay_is_at_least_its_base(worker):

@@ -1,15 +1,18 @@
 """``open_queue`` creates the schema and the settings of the exercise, and ``run_file`` owns its connection."""
 
 import gc
+import itertools
+import os
 import sqlite3
 from contextlib import closing, suppress
 
 import pytest
 
-from chaos.targets import Call, Worker
+from chaos.targets import Call, Worker, select
 from model import worker as model
+from stateful_tests.failing_statements import failing_statement
 from stateful_tests.scenarios import Database, write_rows
-from stateful_tests.support import count_descriptors
+from stateful_tests.support import Cancelled, Returning, count_descriptors
 
 SCHEMA = """
 CREATE TABLE jobs (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, qty INTEGER NOT NULL,
@@ -24,7 +27,7 @@ JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=3, token=0, avail
 
 
 def settings_of(con):
-    pragmas = {name: con.execute(f"PRAGMA {name}").fetchall()[0][0] for name in SETTINGS if name != "isolation_level"}
+    pragmas = {name: select(con, f"PRAGMA {name}")[0][0] for name in SETTINGS if name != "isolation_level"}
     return {"isolation_level": con.isolation_level, **pragmas}
 
 
@@ -37,27 +40,27 @@ def create_as_another_program(path, journal_mode="DELETE"):
 
 
 def test_a_new_queue_has_the_columns_of_the_exercise(worker, path):
-    with closing(worker.open_queue(path)) as con, closing(sqlite3.connect(":memory:")) as expected:
+    with closing(worker.open_queue(str(path))) as con, closing(sqlite3.connect(":memory:")) as expected:
         expected.executescript(SCHEMA)
         for query in ("PRAGMA table_info(jobs)", "PRAGMA table_info(redrives)"):
-            assert con.execute(query).fetchall() == expected.execute(query).fetchall()
+            assert select(con, query) == select(expected, query)
 
 
 @pytest.mark.parametrize("second_job", [JOB._replace(seq=2), JOB._replace(seq=2, id="b", status="lost")])
 def test_a_new_queue_has_the_constraints_of_the_exercise(worker, path, second_job):
-    worker.open_queue(path).close()
+    worker.open_queue(str(path)).close()
     with pytest.raises(sqlite3.IntegrityError):
         write_rows(path, model.State((JOB, second_job)))
 
 
 def test_a_row_number_is_never_used_again(worker, path):
-    with closing(worker.open_queue(path)) as con:
+    with closing(worker.open_queue(str(path))) as con:
         write_rows(path, model.State((JOB,), (model.Audit(1, "a", 1, 0, "why"),)))
-        assert sorted(con.execute("SELECT name, seq FROM sqlite_sequence")) == [("jobs", 1), ("redrives", 1)]
+        assert sorted(select(con, "SELECT name, seq FROM sqlite_sequence")) == [("jobs", 1), ("redrives", 1)]
 
 
 def test_the_connection_has_the_settings_of_the_exercise_also_while_it_writes(worker, path):
-    with closing(worker.open_queue(path)) as con:
+    with closing(worker.open_queue(str(path))) as con:
         seen = [settings_of(con)]
 
         def fault(_hook):
@@ -69,9 +72,37 @@ def test_the_connection_has_the_settings_of_the_exercise_also_while_it_writes(wo
     assert seen == [SETTINGS] * len(seen)
 
 
+def test_an_empty_file_becomes_a_queue(worker, path):
+    path.touch()  # as a process leaves it that is killed before it has created the tables
+    worker.open_queue(str(path)).close()
+    assert Worker.read_committed(path) == model.State()
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("table", ["jobs", "redrives"])
+def test_a_missing_table_is_created_and_the_other_keeps_its_rows(worker, path, table):
+    state = model.State((JOB,), (model.Audit(1, "a", 1, 0, "why"),))
+    create_as_another_program(path)
+    write_rows(path, state)
+    with closing(sqlite3.connect(path)) as con:
+        con.execute(f"DROP TABLE {table}")
+    worker.open_queue(str(path)).close()
+    assert Worker.read_committed(path) == state._replace(**{table: ()})
+
+
+def test_opening_keeps_every_row(worker, path):
+    leased = JOB._replace(seq=2, id="b", status="leased", attempts=1, token=1, owner="v", lease_until=1)
+    settled = (JOB._replace(seq=3, id="c", status="done"), JOB._replace(seq=4, id="d", status="dead"))
+    state = model.State((JOB, leased, *settled), (model.Audit(1, "a", 1, 0, "why"),))
+    create_as_another_program(path)
+    write_rows(path, state)
+    worker.open_queue(str(path)).close()
+    assert Worker.read_committed(path) == state
+
+
 def test_a_file_in_wal_mode_is_switched(worker, path):
     create_as_another_program(path, "WAL")
-    with closing(worker.open_queue(path)) as con:
+    with closing(worker.open_queue(str(path))) as con:
         assert settings_of(con) == SETTINGS
 
 
@@ -80,7 +111,7 @@ def test_a_file_that_cannot_leave_wal_mode_is_refused(worker, path):
     with closing(sqlite3.connect(path)) as other:
         other.execute("SELECT * FROM jobs").fetchall()
         with pytest.raises(Exception):  # noqa: B017, PT011 - the exercise specifies no error
-            worker.open_queue(path).close()
+            worker.open_queue(str(path)).close()
 
 
 def test_another_process_may_create_the_tables_just_before_the_write_lock_is_taken(programs, path, monkeypatch):
@@ -97,16 +128,35 @@ def test_another_process_may_create_the_tables_just_before_the_write_lock_is_tak
         return con
 
     monkeypatch.setattr(sqlite3, "connect", connect_and_trace)
-    programs["worker"].target.load().open_queue(path).close()
+    programs["worker"].target.load().open_queue(str(path)).close()
     monkeypatch.undo()
     assert Worker.read_committed(path) == model.State()
 
 
-def test_a_failure_to_initialize_closes_the_connection(worker, path):
+def test_a_failure_to_initialize_closes_the_connection_and_keeps_the_file(worker, path):
     path.write_text("This is no database. " * 1000)
     with pytest.raises(sqlite3.DatabaseError) as raised:  # its traceback keeps a leaked connection alive
-        worker.open_queue(path)
+        worker.open_queue(str(path))
     assert count_descriptors(path) == 0, raised
+    assert path.read_text() == "This is no database. " * 1000
+
+
+@pytest.mark.parametrize(
+    "error", [sqlite3.OperationalError, OSError, pytest.param(Cancelled, marks=pytest.mark.should)]
+)
+def test_a_failure_at_any_statement_of_the_opening_closes_the_connection(programs, path, error):
+    for position in itertools.count():
+        file = path.with_stem(f"new{position}")
+        with failing_statement(programs["worker"].target, error) as (worker, trap):
+            trap.position = position
+            with suppress(error):
+                worker.open_queue(str(file)).close()
+            assert count_descriptors(file) == 0, f"the connection stays open if {trap.statement!r} fails"
+        with closing(sqlite3.connect(file)) as con:
+            tables = con.execute("SELECT name FROM sqlite_master WHERE name IN ('jobs', 'redrives')").fetchall()
+        assert len(tables) != 1, f"only one table exists if {trap.statement!r} fails"
+        if trap.statement is None:
+            break
 
 
 @pytest.mark.parametrize("created_by_another_program", [False, True])
@@ -127,7 +177,7 @@ def test_a_large_queue_matches_the_model(programs, worker, path, created_by_anot
     jobs = tuple(job._replace(seq=seq, id=f"job{seq}") for seq, job in enumerate(kinds, start=1))
     audits = tuple(model.Audit(seq, "job1202", 0, 0, "why") for seq in range(1, 2000))
 
-    with closing(worker.open_queue(path)) as con:
+    with closing(worker.open_queue(str(path))) as con:
         write_rows(path, model.State(jobs, audits))
         database = Database(programs["worker"], path, con)
         for _ in range(3):
@@ -141,13 +191,13 @@ def test_a_large_queue_matches_the_model(programs, worker, path, created_by_anot
 
 
 def run_file(worker, path, send=lambda _event: True):
-    return worker.run_file(path, "w", lambda: 0, send, 1)
+    return worker.run_file(str(path), "w", lambda: 0, send, 1)
 
 
 @pytest.mark.parametrize(
     "prepare",
-    [lambda _path: None, lambda path: path.mkdir(), lambda path: path.symlink_to("missing.db")],
-    ids=["nothing", "a directory", "a dangling link"],
+    [lambda _path: None, lambda path: path.mkdir(), lambda path: path.symlink_to("missing.db"), os.mkfifo],
+    ids=["nothing", "a directory", "a dangling link", "a pipe"],
 )
 def test_run_file_needs_a_regular_file_and_creates_none(worker, path, prepare):
     prepare(path)
@@ -155,6 +205,27 @@ def test_run_file_needs_a_regular_file_and_creates_none(worker, path, prepare):
     with pytest.raises(FileNotFoundError):
         run_file(worker, path)
     assert list(path.parent.iterdir()) == before
+
+
+@pytest.mark.should
+def test_run_file_finds_no_file_below_a_file(worker, path):
+    path.touch()
+    with pytest.raises(FileNotFoundError):
+        run_file(worker, path / "queue.db")
+
+
+def test_run_file_creates_no_directory(worker, path):
+    with pytest.raises(FileNotFoundError):
+        run_file(worker, path / "queue.db")
+    assert not path.exists()
+
+
+@pytest.mark.should
+def test_run_file_takes_a_path_object_with_any_name(worker, path):
+    file = path.with_name("A b?c#d%41")
+    create_as_another_program(file)
+    write_rows(file, model.State((JOB,)))
+    assert worker.run_file(file, "w", lambda: 0, lambda _event: True, 1) == {"id": "a", "token": 1, "status": "done"}
 
 
 def test_run_file_opens_its_connection_as_open_queue_does_and_closes_it(worker, path):
@@ -178,7 +249,7 @@ def connections_to(path):
     for con in gc.get_objects():
         if issubclass(type(con), sqlite3.Connection):  # isinstance would make lazy proxies load their objects
             with suppress(sqlite3.ProgrammingError):  # it is closed, or belongs to another thread
-                if con.execute("PRAGMA database_list").fetchall()[0][2] == str(path.resolve()):
+                if select(con, "PRAGMA database_list")[0][2] == str(path.resolve()):
                     connections.append(con)
     return connections
 
@@ -190,3 +261,24 @@ def test_run_file_closes_its_connection_after_an_error(worker, path):
         run_file(worker, path, lambda _event: None)
     assert count_descriptors(path) == 0, raised
     assert Worker.read_committed(path).jobs[0].status == "leased"
+
+
+def test_run_file_closes_its_connection_if_there_is_no_job(worker, path):
+    create_as_another_program(path)
+    connections = []
+
+    def clock():
+        connections.extend(connections_to(path))  # which keeps the garbage collector from closing them
+        return 0
+
+    assert worker.run_file(str(path), "w", clock, Returning(), 1) is None
+    assert count_descriptors(path) == 0
+
+
+@pytest.mark.parametrize("error", [OSError, ValueError, pytest.param(Cancelled, marks=pytest.mark.should)])
+def test_run_file_closes_its_connection_whatever_send_raises(worker, path, error):
+    create_as_another_program(path)
+    write_rows(path, model.State((JOB,)))
+    with pytest.raises(error) as raised:  # its traceback keeps a leaked connection alive
+        run_file(worker, path, Returning(error))
+    assert count_descriptors(path) == 0, raised

@@ -3,7 +3,7 @@
 import sqlite3
 from contextlib import closing
 from functools import partial
-from unittest.mock import Mock
+from unittest.mock import ANY, Mock
 
 import pytest
 from hypothesis import given, settings
@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from model import worker as model
 from stateful_tests.scenarios import LAST_TIME_MS
-from stateful_tests.support import SETTINGS, assert_same
+from stateful_tests.support import SETTINGS, Bare, Returning, assert_same
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
 TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))
@@ -23,7 +23,7 @@ def run(request, worker):
     """One of the two functions. It takes a ``Database`` instead of a connection or a path."""
 
     def run(database, clock, send, jitter=1, **lease):
-        where = database.con if request.param == "run_once" else database.path
+        where = database.con if request.param == "run_once" else str(database.path)
         return getattr(worker, request.param)(where, owner="w", clock=clock, send=send, jitter=jitter, **lease)
 
     return run
@@ -35,17 +35,13 @@ def database(programs):
         yield database
 
 
-def returning(*results):
-    """Return a callback that returns or raises each of these in turn."""
-    return Mock(side_effect=results)
-
-
 def responding(worker, response):
     """Return a ``send`` for a response of the model. Subclasses of the two errors count as those errors."""
     if response is True:
         return Mock(return_value=True)
-    subclass = type("Special", (getattr(worker, response),), {})
-    return returning(subclass("the message"))
+    attributes = {"__bool__": lambda _self: False, "delay_ms": 1, "retry_after": 1}  # none of which matters
+    subclass = type("Special", (getattr(worker, response),), attributes)
+    return Mock(side_effect=subclass("the message"))
 
 
 @settings(SETTINGS, max_examples=100)
@@ -59,7 +55,7 @@ def responding(worker, response):
 def test_a_run_matches_the_model(programs, worker, run, attempts, response, send_ms, jitter, lease):
     state = model.State((JOB._replace(attempts=attempts), TWO_JOBS.jobs[1]))
     after, expected = model.run_once(state, "w", 7, response, 7 + send_ms, jitter, lease.get("lease_ms", 1000))
-    clock = returning(7, 7 + send_ms)
+    clock = Returning(7, 7 + send_ms)
     send = responding(worker, response)
     with programs["worker"].database(state) as database:
         assert_same(run(database, clock, send, jitter, **lease), expected, "the result")
@@ -79,17 +75,22 @@ def test_the_job_is_sent_between_the_two_readings_of_the_clock_and_outside_any_t
 
     def clock():
         calls.append("clock")
+        check_unlocked(database)
         return 7
 
     def send(_event):
         calls.append("send")
         database.check_rows(CLAIMED)
-        with closing(sqlite3.connect(database.path, timeout=0)) as other:
-            other.execute("BEGIN EXCLUSIVE")  # it fails if any lock is held
+        check_unlocked(database)
         return True
 
     run(database, clock, send)
     assert calls == ["clock", "send", "clock"]
+
+
+def check_unlocked(database):
+    with closing(sqlite3.connect(database.path, timeout=0)) as other:
+        other.execute("BEGIN EXCLUSIVE")  # it fails if any lock is held
 
 
 def test_jitter_is_validated_before_the_clock_is_read(run, database):
@@ -105,7 +106,7 @@ def test_send_may_change_its_argument_and_the_queue(worker, run, database):
     def send(event):
         events.append(event)
         event.clear()
-        with closing(worker.open_queue(database.path)) as other:
+        with closing(worker.open_queue(str(database.path))) as other:
             worker.enqueue(other, {"id": f"new{len(events)}", "qty": 5}, 7, 100)
             if len(events) == 1:
                 assert worker.run_once(other, "v", lambda: 7, send, 1) == {"id": "b", "token": 21, "status": "done"}
@@ -117,19 +118,36 @@ def test_send_may_change_its_argument_and_the_queue(worker, run, database):
 
 def test_a_run_does_not_finish_the_lease_of_its_successor(worker, run, database):
     def send(_event):
-        with closing(worker.open_queue(database.path)) as other:
+        with closing(worker.open_queue(str(database.path))) as other:
             worker.claim(other, "w", 1007, 1000)
         return True
 
-    assert run(database, returning(7, 1008), send) == {"id": "a", "token": 21, "status": "stale"}
+    assert run(database, Returning(7, 1008), send) == {"id": "a", "token": 21, "status": "stale"}
     database.check_rows(model.claim(CLAIMED, "w", 1007, 1000)[0])
 
 
-@pytest.mark.parametrize("response", [1, "ok", None, False])
+class Ambiguous:
+    """A value without a truth value, like an array."""
+
+    def __bool__(self):
+        raise ValueError
+
+
+@pytest.mark.parametrize("response", [1, 1.0, "ok", "retry", "permanent", None, False, (True, 200), ANY, Ambiguous()])
 def test_any_response_but_true_is_a_bad_ack_and_keeps_the_lease(worker, run, database, response):
     with pytest.raises(worker.BadAck):
         run(database, lambda: 7, Mock(return_value=response))
     database.check_rows(CLAIMED)
+
+
+def test_an_error_that_is_returned_instead_of_raised_is_a_bad_ack(worker, run, database):
+    for error in (worker.Retryable(), worker.Permanent()):  # one for each job
+        with pytest.raises(worker.BadAck):
+            run(database, lambda: 7, Mock(return_value=error))
+
+
+def test_any_callable_can_be_a_callback(run, database):
+    assert run(database, Bare(7), Bare(result=True)) == {"id": "a", "token": 21, "status": "done"}
 
 
 def other_errors(worker):
@@ -138,13 +156,15 @@ def other_errors(worker):
     caused_by_one.__cause__ = worker.Retryable()
     named_like_one = type("Retryable", (Exception,), {})()
     group = ExceptionGroup("several", [worker.Retryable()])
-    return [TimeoutError(), ValueError(), KeyboardInterrupt(), worker.BadAck(), caused_by_one, named_like_one, group]
+    builtin = [TimeoutError(), ConnectionError(), ValueError(), TypeError(), StopIteration(), KeyboardInterrupt()]
+    of_a_queue = [worker.BadAck(), worker.Conflict(), sqlite3.OperationalError("database is locked")]
+    return [*builtin, SystemExit(), *of_a_queue, caused_by_one, named_like_one, group]
 
 
 def test_any_other_error_of_send_propagates_and_keeps_the_lease(programs, worker, run):
     for error in other_errors(worker):
         with programs["worker"].database(TWO_JOBS) as database:
-            assert error_of(partial(run, database, lambda: 7, returning(error))) is error
+            assert error_of(partial(run, database, lambda: 7, Returning(error))) is error
             database.check_rows(CLAIMED)
 
 
@@ -156,7 +176,7 @@ def error_of(call):
     return None
 
 
-@pytest.mark.parametrize("reading", [-1, LAST_TIME_MS + 1, 7.0, True])
+@pytest.mark.parametrize("reading", [-1, LAST_TIME_MS + 1, 7.0, True, "7", None])
 def test_an_invalid_first_reading_of_the_clock_claims_nothing(run, database, reading):
     assert isinstance(error_of(lambda: run(database, lambda: reading, Mock(return_value=True))), ValueError)
     database.check_rows(TWO_JOBS)
@@ -166,12 +186,50 @@ def test_an_invalid_first_reading_of_the_clock_claims_nothing(run, database, rea
 def test_an_invalid_or_earlier_second_reading_keeps_the_lease(programs, worker, run, response):
     for reading in (6, LAST_TIME_MS + 1, 8.0):
         with programs["worker"].database(TWO_JOBS) as database:
-            error = error_of(partial(run, database, returning(7, reading, 9), responding(worker, response)))
+            error = error_of(partial(run, database, Returning(7, reading, 9), responding(worker, response)))
             assert isinstance(error, ValueError)
             database.check_rows(CLAIMED)
 
 
+def test_a_bool_is_no_second_reading(run, database):
+    assert isinstance(error_of(lambda: run(database, Mock(side_effect=[0, True]), lambda _event: True)), ValueError)
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("reading", [None, "8"])
+def test_a_second_reading_that_is_no_number_is_a_value_error(run, database, reading):
+    assert isinstance(error_of(lambda: run(database, Returning(7, reading), lambda _event: True)), ValueError)
+    database.check_rows(CLAIMED)
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("response", [None, OSError])
+def test_the_clock_is_not_read_again_if_the_outcome_is_unknown(run, database, response):
+    clock = Mock(return_value=7)
+    assert error_of(lambda: run(database, clock, Returning(response))) is not None
+    clock.assert_called_once_with()
+
+
+@pytest.mark.should
+def test_the_clock_is_not_read_again_if_there_is_no_job(run, database):
+    clock = Mock(return_value=JOB.deadline)
+    assert run(database, clock, Returning()) is None
+    clock.assert_called_once_with()
+
+
+def test_a_lock_that_stops_the_finish_is_an_error_and_keeps_the_lease(worker, database):
+    with closing(sqlite3.connect(database.path)) as other:
+
+        def send(_event):
+            other.execute("BEGIN IMMEDIATE")
+            return True
+
+        with pytest.raises(sqlite3.OperationalError):
+            worker.run_once(database.con, "w", lambda: 7, send, 1)
+    database.check_rows(CLAIMED)
+
+
 def test_an_error_of_the_clock_propagates_and_keeps_the_lease(worker, run, database):
     error = worker.Retryable()
-    assert error_of(lambda: run(database, returning(7, error, 9), Mock(return_value=True))) is error
+    assert error_of(lambda: run(database, Returning(7, error, 9), Mock(return_value=True))) is error
     database.check_rows(CLAIMED)

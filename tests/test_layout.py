@@ -130,7 +130,7 @@ def test_the_reference_models_are_pure():
 
 @pytest.mark.parametrize("directory", ["stateful_tests", "chaos"])
 def test_the_harness_is_independent_of_the_engine(directory):
-    imported = top_level_imports_of((ROOT / directory).glob("*.py"))
+    imported = top_level_imports_of((ROOT / directory).rglob("*.py"))
     assert "model" in imported
     assert imported.isdisjoint({"fencepost", "tests"})
 

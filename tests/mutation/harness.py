@@ -122,23 +122,23 @@ def _serve(implementation: Implementation, seed: int, favorites: Sequence[str], 
     settings.load_profile("without shrinking")
     with tempfile.TemporaryDirectory(prefix="harness-mutant-") as directory, contextlib.redirect_stdout(io.StringIO()):
         option = f"--{implementation.exercise}={implementation.write_to(Path(directory))}"
-        sender.send(_first_failure(implementation.exercise, option, seed, favorites))
+        sender.send(_first_failure(implementation.exercise, [option, f"--results={directory}"], seed, favorites))
 
 
-def _first_failure(exercise: str, option: str, seed: int, favorites: Sequence[str]) -> str | None:
+def _first_failure(exercise: str, options: list[str], seed: int, favorites: Sequence[str]) -> str | None:
     order = Order(favorites)
     status = pytest.main(
         [
             *["-p", "xdist", "-p", "timeout", "-p", "hypothesispytest", "-p", "no:cacheprovider"],
             *["-n0", "-x", "--tb=no", f"--timeout={TEST_TIMEOUT_S}", f"--hypothesis-seed={seed}"],
-            *["stateful_tests", option, "-k", exercise],
+            *["stateful_tests", *options, "-k", exercise],
         ],
         plugins=[order],
     )
     if status != pytest.ExitCode.OK:
         assert order.failed is not None, f"pytest ended with {status!r}"
         return order.failed
-    return CHAOS if run_chaos([option, f"--seed={seed}"]) else None
+    return CHAOS if run_chaos([*options, f"--seed={seed}"]) else None
 
 
 if __name__ == "__main__":

@@ -53,11 +53,11 @@ def test_a_wrong_total_is_found_and_shrunk():
     ("exercise", "mutant_name", "message"),
     [
         ("worker", "a new job has the token 1", "rows.jobs[0].token is 1, expected 0"),
-        ("worker", "the ticket has the attempt before", "claim()['attempt'] is 0, expected 1"),
+        ("worker", "the ticket has the attempt before", "run_once() raises ValueError, expected {'id': 'a',"),
         ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'done'"),
-        ("worker", "the audit has the next token", "rows.redrives[0].token is 2, expected 1"),
+        ("worker", "the audit has the next token", "rows.redrives[0].token is 1, expected 0"),
         ("client", "the ACK has no LF", r"consume_line() is b'ACK 0', expected b'ACK 0\n'"),
-        ("client", "RESUME names the next event", r"received is b'RESUME 0\n', expected b'RESUME -1\n'"),
+        ("client", "RESUME names the next event", r"answers_to() is b'RESUME 0\n', expected b'RESUME -1\n'"),
     ],
 )
 def test_a_mutant_of_each_other_operation_is_found(exercise, mutant_name, message):
@@ -69,6 +69,7 @@ def test_the_option_worker_selects_another_implementation(tmp_path):
     path = tmp_path / "my_worker.py"
     path.write_text(find_implementation("worker", "a new job has the token 1").source)
     command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py", "--worker", str(path)]
+    command.append(f"--results={tmp_path}")
     process = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)  # noqa: S603 - our own command
     assert process.returncode == 1
     assert "rows.jobs[0].token is 1, expected 0" in process.stdout

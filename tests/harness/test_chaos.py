@@ -1,16 +1,23 @@
-"""``python -m chaos`` passes correct solutions, fails broken ones in the right rows, and leaves nothing behind."""
+"""``python -m chaos`` passes correct solutions, fails broken ones in the right rows, and keeps their databases."""
 
 import os
 import re
 import signal
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import psutil
 import pytest
 
-ROOT = Path(__file__).parents[1]
+from chaos.experiments import ALICE_CLAIMS, ENQUEUE
+from chaos.process import Failure
+from chaos.targets import Worker
+from chaos.trial import new_trial
+
+ROOT = Path(__file__).parents[2]
 ALTERNATIVES = ROOT / "tests" / "mutation" / "right"
 
 WORKER_ROWS = [
@@ -170,28 +177,61 @@ def test_alternative_solutions_pass_every_row(worker, client):
     ],
 )
 def test_a_broken_copy_fails_the_rows_that_it_breaks(tmp_path, exercise, old, new, failing_rows, message):
-    run = run_chaos(f"--{exercise}", broken_copy(tmp_path, exercise, old, new), "--seed", 0, "--rounds", 1)
+    file = broken_copy(tmp_path, exercise, old, new)
+    run = run_chaos(f"--{exercise}", file, "--seed", 0, "--rounds", 1, "--results", tmp_path)
     assert (run.returncode, run.stderr) == (1, "")
     assert rows(run.stdout, "FAIL") == failing_rows
     assert message in run.stdout
 
 
-def test_the_printed_seed_reproduces_a_failure(tmp_path):
+def test_experiments_can_be_listed_and_selected():
+    titles = [*(f"worker: {row}" for row in WORKER_ROWS), *(f"client: {row}" for row in CLIENT_ROWS)]
+    assert run_chaos("--list").stdout.splitlines() == titles
+    assert all(sum(title in other for other in titles) == 1 for title in titles)  # so each can be selected alone
+    run = run_chaos("-k", "AFTER-AUDIT", "-k", "client: SIGKILL leaves", "--rounds", 1)
+    assert rows(run.stdout, "ok") == ["SIGKILL redrive at after-audit", "SIGKILL leaves a hot journal"]
+
+
+def test_the_printed_command_repeats_one_experiment(tmp_path):
     file = broken_copy(tmp_path, "client", AFTER_TOTAL, f"{COMMIT_AND_CONTINUE}; {AFTER_TOTAL}")
-    first = run_chaos("--client", file, "--rounds", 1)
-    seed = int(re.search(r"--seed (\d+)", first.stdout)[1])
-    assert run_chaos("--client", file, "--rounds", 1, "--seed", seed).stdout == first.stdout
+    first = run_chaos("--client", file, "--rounds", 1, "--results", tmp_path)
+    report = re.search(r"  FAIL  SIGKILL consume_line.*?reproduce: (.*?)\n", first.stdout, re.DOTALL)
+    pasted = f"{report[1]} --results {tmp_path}"
+    again = subprocess.run(pasted, shell=True, cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S602
+    assert again.stdout.endswith(f"client.py\n{report[0]}\n0 passed, 1 failed\n")
 
 
-def test_a_call_that_hangs_fails_its_row(tmp_path):
-    hang = 'os.read(os.pipe()[0], 1) if fault and ticket["owner"] == "alice" and lease_ms == 1000 else None'
-    file = broken_copy(tmp_path, "worker", AFTER_CLAIM, f"{AFTER_CLAIM}; {hang}")
-    short_timeout = "import chaos.process, chaos.__main__; chaos.process.TIMEOUT_S = 3; exit(chaos.__main__.main())"
-    arguments = [sys.executable, "-c", short_timeout, "--worker", file, "--rounds", "1"]
-    run = subprocess.run(arguments, cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
-    assert run.returncode == 1
-    assert rows(run.stdout, "FAIL") == ["two processes claim concurrently"]
-    assert "timed out after 3 s" in run.stdout
+def test_a_failure_keeps_the_database_and_the_journal_as_the_kill_left_them(tmp_path):
+    file = broken_copy(tmp_path, "worker", SEND, 'outcome = "permanent"')
+    run = run_chaos("--worker", file, "-k", "hot journal", "--results", tmp_path)
+    database = Path(re.search(r"database: (.*), with chaos.db-journal\n", run.stdout)[1])
+    size = database.stat().st_size
+    with closing(sqlite3.connect(database)) as con:
+        assert con.execute("SELECT status FROM jobs").fetchall() == [("pending",)]  # the survivor made it dead
+    assert database.stat().st_size < size  # only this connection has rolled back
+
+
+def test_a_failure_is_reported_even_if_its_database_cannot_be_kept(tmp_path):
+    file = broken_copy(tmp_path, "worker", AFTER_CLAIM, "pass")
+    run = run_chaos("--worker", file, "-k", "after-claim", "--results", file)
+    assert (run.returncode, rows(run.stdout, "FAIL")) == (1, ["SIGKILL claim at after-claim"])
+    assert "cannot keep the database: " in run.stdout
+
+
+def test_a_solution_may_import_a_module_next_to_it(tmp_path):
+    (tmp_path / "my_queue.py").write_text((ROOT / "worker.py").read_text())
+    (tmp_path / "mine.py").write_text("from my_queue import *")
+    assert run_chaos("--worker", tmp_path / "mine.py", "-k", "hot journal").returncode == 0
+
+
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # xdist has a thread
+def test_a_call_that_hangs_fails(tmp_path, monkeypatch):
+    target = Worker(broken_copy(tmp_path, "worker", AFTER_CLAIM, "os.read(os.pipe()[0], 1)"))
+    with new_trial(target) as trial, trial.start_process() as process:
+        trial.check_call(process, ENQUEUE)
+        monkeypatch.setattr("chaos.process.TIMEOUT_S", 0.5)  # only now: a healthy call may be slow on a busy machine
+        with pytest.raises(Failure, match=r"timed out after 0\.5 s"):
+            process.call(ALICE_CLAIMS)
 
 
 @pytest.mark.parametrize(
@@ -201,6 +241,7 @@ def test_a_call_that_hangs_fails_its_row(tmp_path):
         (["--worker", "README.md"], "SyntaxError"),
         (["--worker", "client.py"], "has no attribute 'open_queue'"),
         (["--rounds", "0"], "--rounds must be at least 1"),
+        (["-k", "claim", "-k", "clam"], "no experiment has 'clam' in its name"),
         (["--seed", "x"], "invalid int value"),
     ],
 )
@@ -210,12 +251,13 @@ def test_bad_input_exits_with_status_2(arguments, message):
     assert message in run.stderr
 
 
-def test_a_run_leaves_no_file_behind(tmp_path, monkeypatch):
+def test_a_run_leaves_no_file_behind_but_its_results(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
     file = broken_copy(tmp_path, "client", AFTER_TOTAL, "pass")  # two rows pass, and two fail
-    assert run_chaos("--client", file, "--rounds", 1).returncode == 1
-    assert list(tmp_path.iterdir()) == [file]
+    assert run_chaos("--client", file, "--rounds", 1, "--results", tmp_path / "results").returncode == 1
+    assert sorted(tmp_path.iterdir()) == [file, tmp_path / "results"]
+    assert len(list(tmp_path.glob("results/chaos/*"))) == 2
 
 
 @pytest.mark.parametrize("stop_signal", [signal.SIGINT, signal.SIGTERM], ids=lambda number: number.name)

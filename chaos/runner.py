@@ -1,0 +1,94 @@
+"""Lists the experiments for a file, runs one, and keeps the database if it fails."""
+
+import re
+import shlex
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from random import Random
+
+from chaos import experiments
+from chaos.process import Failure
+from chaos.targets import Target, Worker
+from chaos.trial import DATABASE_NAME, database_files, new_trial
+
+DEFAULT_ROUNDS = 5
+DEFAULT_RESULTS = Path("fencepost-results")
+
+
+@dataclass(frozen=True)
+class Experiment:
+    """An experiment on one file, with all that is needed to repeat it."""
+
+    target: Target
+    name: str
+    seed: int
+    rounds: int
+    run: Callable[[], str]
+    """Returns a summary, or raises ``Failure``."""
+
+    @property
+    def title(self) -> str:
+        """The name, made unique across both programs."""
+        return f"{self.target.name}: {self.name}"
+
+    @property
+    def command(self) -> str:
+        """The shell command that runs only this experiment again."""
+        arguments = [f"--{self.target.name}", short_path(self.target.file), "-k", self.name]
+        return python_command("chaos", *arguments, "--seed", str(self.seed), "--rounds", str(self.rounds))
+
+    def keep_database(self, failure: Failure, results: Path) -> str:
+        """Write the files of a failure to a directory of their own. Return a line that says where they are."""
+        directory = results / "chaos" / re.sub(r"\W+", "-", f"{self.title} seed {self.seed}").lower()
+        try:
+            directory.mkdir(parents=True, exist_ok=True)
+            for file in database_files(directory):  # the journal of an earlier run would corrupt the new database
+                file.unlink()
+            for name, content in failure.files.items():
+                (directory / name).write_bytes(content)
+        except OSError as error:
+            return f"cannot keep the database: {error}"
+        others = "".join(f", with {name}" for name in failure.files if name != DATABASE_NAME)
+        return f"database: {short_path(directory / DATABASE_NAME)}{others}"
+
+
+def experiments_on(target: Target, seed: int, rounds: int = DEFAULT_ROUNDS) -> Iterator[Experiment]:
+    """Yield an experiment for every fault hook, and then the other experiments for this program."""
+
+    def experiment(name: str, function: Callable[..., str], *arguments: object) -> Experiment:
+        return Experiment(target, name, seed, rounds, partial(function, target, *arguments))
+
+    for operation, hooks in target.model.HOOKS.items():
+        for hook in hooks:
+            name = f"SIGKILL {operation} at {hook}"
+            random = Random(f"{seed} {operation} {hook}")  # one each, so that an experiment makes the same calls alone
+            yield experiment(name, experiments.kill_at_hook, operation, hook, rounds, random)
+    yield experiment("SIGKILL while creating the tables", experiments.kill_while_creating)
+    yield experiment("SIGKILL leaves a hot journal", experiments.leave_hot_journal)
+    if isinstance(target, Worker):
+        yield experiment("two processes claim concurrently", experiments.claim_concurrently)
+        yield experiment("a worker dies after sending", experiments.die_after_sending)
+    else:
+        yield experiment("a client dies before its ACK", experiments.die_before_ack)
+
+
+def why_untestable(target: Target) -> str | None:
+    """Return an error message if a process cannot even import the file and open a database with it."""
+    try:
+        with new_trial(target) as trial, trial.start_process():
+            return None
+    except Failure as failure:
+        return f"cannot test {short_path(target.file)}: {failure}"
+
+
+def python_command(module: str, *arguments: str) -> str:
+    """Return the shell command that runs a module in this environment, which need not be activated."""
+    return shlex.join([short_path(Path(sys.executable)), "-m", module, *arguments])
+
+
+def short_path(path: Path) -> str:
+    """Return the path relative to the current directory if it is below it, so that it also works in another clone."""
+    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)

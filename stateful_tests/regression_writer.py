@@ -1,0 +1,119 @@
+"""Writes the failure of a comparison as a plain test, which depends neither on a seed nor on the rules."""
+
+import builtins
+import textwrap
+import zlib
+from collections.abc import Iterator
+from enum import Enum
+from pathlib import Path
+
+from chaos.targets import State, literal
+from stateful_tests.transcript import REOPEN, Step, Transcript
+
+LINE_LENGTH = 120  # as in pyproject.toml
+
+TEMPLATE = '''\
+"""Calls in which a program once differed from its model. To run this test, put it in stateful_tests/regressions/."""
+
+{imports}
+
+
+def test_{function}_matches_the_model({program}, path):
+    con = {program}.{opener}(str(path))
+    try:
+{body}
+        expected = {state}
+        assert_same({target}.read_committed(path), expected, "rows")
+    finally:
+        con.close()
+'''
+
+
+def write_regression_test(transcript: Transcript, directory: Path) -> Path:
+    """Write the test, and return its path. The name has a checksum, so that no other test is ever replaced."""
+    source = source_of(transcript)
+    checksum = zlib.crc32(source.encode())
+    file = directory / f"test_{transcript.target.name}_{_last_function(transcript)}_{checksum:08x}.py"
+    directory.mkdir(parents=True, exist_ok=True)
+    file.write_text(_formatted(source), encoding="utf-8")
+    return file
+
+
+def source_of(transcript: Transcript) -> str:
+    """Return a test that makes the calls, and checks the last result and all rows. The earlier results were right."""
+    body = "\n".join([*_statements(transcript), "assert not con.in_transaction"])
+    return TEMPLATE.format(
+        imports="\n".join(_imports(transcript, body)),
+        function=_last_function(transcript),
+        program=transcript.target.name,
+        opener=transcript.target.opener,
+        body=textwrap.indent(body, " " * 8),
+        state=_state(transcript.expected),
+        target=transcript.target.__name__,
+    )
+
+
+def _last_function(transcript: Transcript) -> str:
+    return transcript.steps[-1].function if transcript.steps else transcript.target.opener
+
+
+def _statements(transcript: Transcript) -> Iterator[str]:
+    program = transcript.target.name
+    if transcript.has_initial_rows:
+        yield f"initial = {_state(transcript.initial)}"
+        yield "write_rows(path, initial)"
+    for step in transcript.steps:
+        call = step.source if step.function == "answers_to" else f"{program}.{step.source}"
+        if step.call is REOPEN:
+            yield "con.close()"
+            yield f"con = {program}.{step.function}(str(path))"
+        elif isinstance(step.expected, Enum):  # a member of the model's Error
+            yield _expect_error(step.expected.value, program)
+            yield f"    {call}"
+        elif step is transcript.steps[-1]:
+            yield f"result = {call}"
+            yield _check_result(step)
+        else:
+            yield call
+
+
+def _expect_error(name: str, program: str) -> str:
+    if name == "ValueError":
+        return "with pytest.raises(ValueError):  # noqa: PT011 - the exercise specifies no message"
+    return f"with pytest.raises({name if hasattr(builtins, name) else f'{program}.{name}'}):"
+
+
+def _check_result(step: Step) -> str:
+    if isinstance(step.expected, bool | None):
+        return f"assert result is {step.expected}"
+    return f'assert_same(result, {literal(step.expected)}, "{step.function}()")'
+
+
+def _state(state: State) -> str:
+    """Return the source of a state. Without the names of its columns, a row fits on one line."""
+    tables = []
+    for name, rows in state._asdict().items():
+        texts = [f"model.{type(row).__name__}{literal(tuple(row))}," for row in rows]
+        tables.append(f"{name}=({' '.join(texts)})")
+    return f"model.State({', '.join(tables)})"
+
+
+def _imports(transcript: Transcript, body: str) -> Iterator[str]:
+    if "pytest." in body:
+        yield "import pytest\n"
+    yield f"from chaos.targets import {transcript.target.__name__}"
+    yield f"from model import {transcript.target.name} as model"
+    if "answers_to(" in body:
+        yield "from stateful_tests.network import answers_to"
+    if "write_rows(" in body:
+        yield "from stateful_tests.scenarios import write_rows"
+    yield f"from stateful_tests.support import {'Returning, ' if 'Returning(' in body else ''}assert_same"
+
+
+def _formatted(source: str) -> str:
+    """Wrap long lines as ruff would. The environments of tox have Black, and the test runs without it, too."""
+    try:
+        import black  # noqa: PLC0415 - it is optional, and slow to import
+    except ImportError:
+        return source
+    return black.format_str(source, mode=black.Mode(line_length=LINE_LENGTH))

@@ -1,0 +1,4 @@
+"""Failures of the state machines, kept as plain tests. The gate runs them first.
+
+A state machine that fails writes such a test to the results directory. To keep it, copy it here.
+"""

@@ -1,0 +1,98 @@
+"""What a hook of ``worker.py`` may be and do, and what a call leaves behind if one of its statements fails."""
+
+import itertools
+import sqlite3
+from contextlib import suppress
+
+import pytest
+
+from chaos.targets import Call, Worker
+from model import worker as model
+from stateful_tests.failing_statements import failing_statement
+from stateful_tests.scenarios import Program, write_rows
+from stateful_tests.support import Bare, Cancelled, assert_same
+
+JOB = model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
+LEASED = JOB._replace(seq=2, id="b", status="leased", owner="v", lease_until=100)
+DEAD = JOB._replace(seq=3, id="c", status="dead", reason="permanent")
+LATE = JOB._replace(seq=4, id="d", deadline=1)
+STATE = model.State((JOB, LEASED, DEAD, LATE))
+CALLS = {
+    "enqueue": Call("enqueue", "new", 5, 10, 100, 3),
+    "claim": Call("claim", "w", 10, 100),
+    "finish": Call("finish", model.Lease("b", 5, "v", 1, 1, 100), "ok", 10, 0),
+    "redrive": Call("redrive", "c", 10, 100, "why"),
+}
+"""Each of these changes that state."""
+OTHER_CALLS = {
+    "claim": Call("claim", "x", 20, 50),
+    "finish": Call("finish", model.Lease("b", 5, "v", 1, 1, 100), "retry", 20, 5),
+    "redrive": Call("redrive", "c", 20, 50, "other"),
+}
+
+
+@pytest.fixture
+def database(programs):
+    with programs["worker"].database(STATE) as database:
+        yield database
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("operation", model.HOOKS)
+def test_any_callable_can_be_a_hook(database, operation):
+    fault = Bare()
+    database.call(CALLS[operation], fault)
+    assert fault.arguments == list(model.HOOKS[operation])
+
+
+@pytest.mark.parametrize("operation", model.HOOKS)
+def test_a_hook_may_use_another_queue(programs, database, operation):
+    def fault(_hook):
+        with programs["worker"].database(STATE) as other:
+            other.check_call(OTHER_CALLS[operation])
+
+    after, expected = Worker.predict(STATE, CALLS[operation])
+    assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
+    database.check_rows(after)
+
+
+@pytest.mark.parametrize("operation", model.HOOKS)
+def test_the_result_stands_if_another_process_changes_the_job_right_after_the_commit(database, operation):
+    def fault(hook):
+        if hook == "after-commit":
+            write_rows(database.path, STATE)
+
+    _, expected = Worker.predict(STATE, CALLS[operation])
+    assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
+    database.check_rows(STATE)
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("operation", model.HOOKS)
+def test_an_error_propagates_even_if_the_transaction_has_already_ended(database, operation):
+    def fault(_hook):
+        database.con.rollback()  # as SQLite does by itself when the disk is full
+        raise OSError("the original error")
+
+    with pytest.raises(OSError, match="the original error"):
+        database.call(CALLS[operation], fault)
+    database.check_rows(STATE)
+
+
+@pytest.mark.parametrize("error", [sqlite3.OperationalError, pytest.param(Cancelled, marks=pytest.mark.should)])
+@pytest.mark.parametrize("operation", CALLS)
+def test_a_call_is_atomic_and_ends_its_transaction_whichever_statement_fails(programs, operation, error):
+    target = programs["worker"].target
+    after, expected = Worker.predict(STATE, CALLS[operation])
+    for position in itertools.count():
+        with failing_statement(target, error) as (worker, trap), Program(target, worker).database(STATE) as database:
+            trap.position = position
+            allowed = (STATE, after)
+            with suppress(error):
+                assert_same(database.call(CALLS[operation]), expected, f"{operation}()")
+                allowed = (after,)
+            trap.position = -1
+            assert not database.con.in_transaction, f"a transaction stays open if {trap.statement!r} fails"
+            assert database.committed() in allowed, f"the rows are wrong if {trap.statement!r} fails"
+        if trap.statement is None:
+            break
