@@ -135,7 +135,7 @@ def test_commands_print_what_the_page_shows(name, tmp_path):
 
 def test_the_readme_shows_the_finding_of_the_tutorial():
     blocks = CODE_BLOCK.finditer((ROOT / "README.md").read_text())
-    (finding,) = [block["text"] for block in blocks if block["language"] == "text"]
+    (finding,) = [block["text"] for block in blocks if block["text"].startswith("error[")]
     assert finding in SECTIONS_WITH_COMMANDS["docs/web.md#tutorial-django"]
 
 
