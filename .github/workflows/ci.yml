@@ -20,7 +20,7 @@ jobs:
   test:
     name: Python ${{ matrix.python }}
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60 # three times what it takes on two idle cores
     strategy:
       fail-fast: false
       matrix:
@@ -35,11 +35,18 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes strace
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run -e gate
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run
+      - run: .venv/bin/tox run -m platforms
+      - if: failure()
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: results-${{ github.job }}-${{ matrix.python }}
+          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+          if-no-files-found: ignore
 
   # The tests that the README's command leaves out, and a sample of the mutation tests.
   slow:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180 # it takes about an hour on two idle cores
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -67,6 +74,12 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: pip install tox-uv && tox run -e macos
+      - if: failure()
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: results-${{ github.job }}-${{ matrix.python }}
+          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+          if-no-files-found: ignore
 
   # Uses the action as another repository would.
   action:

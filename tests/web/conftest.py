@@ -17,6 +17,8 @@ import pytest
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 
 PROJECTS = Path(__file__).with_name("projects")
+UNUSED_PLUGINS = ("-p", "no:hypothesispytest", "-p", "no:valkey")
+"""Loading these would add half a second to each run. ``tox run -e install`` tests the plugin next to others."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +72,7 @@ class Project:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
         environment[SERVER_VARIABLE] = choose_server(None).url.text  # one server for all runs
         return subprocess.Popen(  # noqa: S603 - our own command
-            [sys.executable, "-m", "pytest", *arguments],
+            [sys.executable, "-m", "pytest", *UNUSED_PLUGINS, *arguments],
             cwd=self.directory,
             env=environment,
             stdout=subprocess.PIPE,
