@@ -38,7 +38,7 @@ EXIT_INTERRUPTED = 128 + signal.SIGINT  # as shells report it
 
 # With these, the whole output has at most about 60 lines.
 MAX_DETAILS = 26
-MAX_OTHERS = 8  # of the harness, and as many of the engine
+MAX_OTHERS = 8  # lines for the other failures of the harness; those of the engine get as many
 MAX_WIDTH = 200
 NAME_WIDTH = 16
 
@@ -93,6 +93,9 @@ def wants_engine_output(options: GateOptions) -> bool:
 
 def harness_targets(options: GateOptions) -> list[Target]:
     """Return the files that the harness applies to. A solution on a server must run only under the engine's guard."""
+    if options.policy.block_network:
+        print("note: the harness cannot block the network, so only the engine runs", flush=True)
+        return []
     targets = []
     for target in selected_targets(options.worker, options.client):
         try:

@@ -17,8 +17,8 @@ REGRESSIONS = "stateful_tests/regressions"
 PYTEST_OPTIONS = (
     *("--disable-plugin-autoload", "-p", "xdist", "-p", "timeout", "-p", "hypothesispytest"),
     *("-q", "--tb=short", "--color=no"),
-    # End the run at the first test that hangs. Hypothesis would catch the exception of the other method and try the
-    # call again, and each later test could take as long.
+    # End the run at the first test that hangs. The default method, a signal, raises an exception that Hypothesis would
+    # catch in order to try the call again. Each later test could hang, too.
     *("--timeout-method=thread", "--max-worker-restart=0"),
 )
 
@@ -81,11 +81,12 @@ class Harness:
         return [Failure("harness", reason, [], Evidence.TRACEBACK, command) for reason in reasons]
 
     def run_regressions(self, tally: Tally) -> None:
-        if any(Path(REGRESSIONS).rglob("*test*.py")):
-            self._run_pytest(tally, REGRESSIONS, jobs=1, may_be_empty=True)
+        """Run all kept tests. Their names are up to the user, and need not say which program they check."""
+        if any(file.name != "__init__.py" for file in Path(REGRESSIONS).rglob("*.py")):
+            self._run_pytest(tally, REGRESSIONS, jobs=1)
 
     def run_stateful_tests(self, tally: Tally) -> None:
-        self._run_pytest(tally, STATEFUL_TESTS, f"--ignore={REGRESSIONS}", jobs=self.jobs, may_be_empty=False)
+        self._run_pytest(tally, STATEFUL_TESTS, f"--ignore={REGRESSIONS}", *self._selection(), jobs=self.jobs)
 
     def run_chaos(self, tally: Tally) -> None:
         for experiment in (each for target in self.targets for each in experiments_on(target, self.seed)):
@@ -101,19 +102,16 @@ class Harness:
             else:
                 tally.add(None)
 
-    def _run_pytest(self, tally: Tally, directory: str, *arguments: str, jobs: int, may_be_empty: bool) -> None:
+    def _run_pytest(self, tally: Tally, directory: str, *arguments: str, jobs: int) -> None:
         options = [f"--hypothesis-seed={self.seed}", *self._file_options()]
         if self.results != DEFAULT_RESULTS:
             options.append(f"--results={self.results}")
         listener = _Listener(tally, options)
         # With at least one xdist worker, the code under test cannot end or change this process.
-        status = pytest.main(
-            [directory, *arguments, *options, *self._selection(), *PYTEST_OPTIONS, f"-n{max(1, jobs)}"], [listener]
-        )
+        status = pytest.main([directory, *arguments, *options, *PYTEST_OPTIONS, f"-n{max(1, jobs)}"], [listener])
         if listener.was_interrupted:
             raise KeyboardInterrupt
-        has_passed = status == pytest.ExitCode.OK or (may_be_empty and status == pytest.ExitCode.NO_TESTS_COLLECTED)
-        if not has_passed and not tally.failures:
+        if status != pytest.ExitCode.OK and not tally.failures:
             problem = f"pytest exited with status {status:d}"
             tally.add(Failure(directory, problem, [], Evidence.TRACEBACK, listener.command_for(directory)))
 

@@ -74,7 +74,8 @@ class Trial:
 
 def database_files(directory: Path) -> list[Path]:
     """Return the database in a directory, and the files that SQLite keeps next to it."""
-    return sorted(file for file in directory.glob(f"{DATABASE_NAME}*") if file.is_file())
+    files = [directory / f"{DATABASE_NAME}{suffix}" for suffix in ("", "-journal", "-wal", "-shm")]
+    return [file for file in files if file.is_file()]
 
 
 @contextmanager

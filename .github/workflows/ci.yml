@@ -20,7 +20,7 @@ jobs:
   test:
     name: Python ${{ matrix.python }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60 # three times what it takes on two idle cores
+    timeout-minutes: 60 # it takes about 25 minutes on two idle cores
     strategy:
       fail-fast: false
       matrix:

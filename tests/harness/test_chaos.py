@@ -211,6 +211,16 @@ def test_a_failure_keeps_the_database_and_the_journal_as_the_kill_left_them(tmp_
     assert database.stat().st_size < size  # only this connection has rolled back
 
 
+def test_a_second_run_removes_a_stale_journal_but_no_copy_of_the_user(tmp_path):
+    file = broken_copy(tmp_path, "worker", AFTER_CLAIM, "pass")
+    arguments = ["--worker", file, "-k", "after-claim", "--seed", 0, "--results", tmp_path]
+    directory = Path(re.search(r"database: (.*)", run_chaos(*arguments).stdout)[1]).parent
+    (directory / "chaos.db-journal").touch()
+    (directory / "chaos.db.bak").touch()
+    run_chaos(*arguments)
+    assert sorted(each.name for each in directory.iterdir()) == ["chaos.db", "chaos.db.bak"]
+
+
 def test_a_failure_is_reported_even_if_its_database_cannot_be_kept(tmp_path):
     file = broken_copy(tmp_path, "worker", AFTER_CLAIM, "pass")
     run = run_chaos("--worker", file, "-k", "after-claim", "--results", file)

@@ -150,6 +150,24 @@ def test_some_arguments_run_only_the_engine(arguments):
     assert process.stdout.startswith(f"{note if 'postgres' in arguments else ''}engine: --seed=7 {arguments}\n")
 
 
+def test_with_block_network_a_solution_never_runs_outside_the_guard():
+    replace_engine()
+    Path("mine.py").write_text("open('imported', 'w').close()")
+    process = gate("--worker", "mine.py", "--block-network")
+    assert not Path("imported").exists()
+    assert process.stdout.startswith("note: the harness cannot block the network, so only the engine runs\nengine: ")
+
+
+@pytest.mark.slow
+def test_a_kept_regression_test_runs_whatever_its_name():
+    replace_engine()
+    replace_stateful_tests(PROBE)
+    Path("stateful_tests/regressions/test_mine.py").write_text("def test_event_from_a_worker(client): assert 1 == 2")
+    process = gate("--client", "client.py")
+    assert process.returncode == 1
+    assert "--> regressions/test_mine.py::test_event_from_a_worker" in process.stdout
+
+
 @pytest.mark.parametrize(("of_engine", "of_gate"), [(0, 1), (1, 1), (2, 2)])
 def test_a_file_that_opens_no_database_is_one_failure(of_engine, of_gate):
     replace_engine(of_engine)

@@ -152,15 +152,18 @@ class Deployment:
         return self.launcher.start_worker()
 
     def start_together(self, count: int, timeout_s: float) -> list[psutil.Popen]:
-        """Start several workers. No job ends until each has begun one, or the quickest could run all of them alone."""
+        """Start several workers, and hold their jobs until each worker has begun one, or until the timeout.
+
+        Without this barrier, the first worker to be ready could run all jobs alone.
+        """
         workers = [self.start_worker() for _ in range(count)]
         held = self._held_jobs = []
 
-        def is_awaited(worker: psutil.Popen) -> bool:
+        def is_still_without_job(worker: psutil.Popen) -> bool:
             pids = {process.pid for process in (worker, *descendants_of(worker))}
             return worker.poll() is None and not any(failpoint.report.pid in pids for failpoint in held)
 
-        self.wait(timeout_s, lambda: not any(map(is_awaited, workers)))
+        self.wait(timeout_s, lambda: not any(map(is_still_without_job, workers)))
         self._held_jobs = None
         for failpoint in held:
             self.resume(failpoint)
