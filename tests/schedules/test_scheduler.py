@@ -12,8 +12,9 @@ from fencepost.base.patching import audit_hook
 from fencepost.gate.engine.process_host import ActorExited, ProcessHost
 from fencepost.schedules import participant, scheduler
 from fencepost.schedules.actor import current_actor
-from fencepost.schedules.executions import HiddenWait, Inconclusive, Wait
+from fencepost.schedules.executions import Gap, HiddenWait, Inconclusive, Response, Wait
 from fencepost.schedules.independence import Independence
+from fencepost.schedules.polling import ROUNDS_IF_CONTESTED
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import replay, serial
@@ -104,6 +105,7 @@ class TestPolling:
         assert values == {actors}
         assert coverage.complete or actors == 3
         assert coverage.polled.text == "put_if_zero lock"
+        assert coverage.gaps == {}
 
     def test_a_loop_that_nobody_can_end_runs_to_its_own_timeout(self, memory):
         def wait_for_flag():
@@ -123,11 +125,40 @@ class TestPolling:
             for _ in range(30):
                 with memory.step("get x", data("x", writes=False)) as actor:
                     actor.mark("statement")
+                memory.sleep()
 
         with memory.running(read_often) as run:
             actions = run(serial([0])).actions
         assert len(actions) < 30
         assert sum(len(action.marks) for action in actions) == 30
+
+    @pytest.mark.parametrize("rounds", [11, 30, 200])
+    def test_a_loop_over_what_no_other_actor_writes_is_no_wait(self, memory, rounds):
+        def pay():
+            memory.put("visited", 1)
+            for _ in range(rounds):
+                memory.get("price")
+            increment(memory)
+
+        values, _, coverage = explore(memory, pay, pay)
+        assert values == {1, 2}
+        assert (coverage.complete, coverage.polled, coverage.gaps) == (True, None, {})
+
+    def test_a_loop_that_is_mistaken_for_a_wait_is_a_gap(self, memory):
+        def add_up():
+            for _ in range(30):
+                memory.get("price")
+
+        _, _, coverage = explore(memory, add_up, partial(memory.put, "price", 1))
+        assert coverage.gaps[Gap.LONG_LOOP].request.text == "get price"
+
+    def test_a_request_whose_text_is_confirmed_counts_once(self, memory):
+        def add_up():
+            for _ in range(ROUNDS_IF_CONTESTED):
+                with memory.step("get price", data("price", writes=False)) as actor:
+                    actor.respond(Response(text="get price"))
+
+        assert explore(memory, add_up, partial(memory.put, "price", 1))[2].polled is None
 
     def test_a_loop_over_different_requests_is_no_wait(self, memory):
         def fill():

@@ -21,6 +21,13 @@ _GAPS = {
         "actor {actor} runs several statements at once, which were explored only in the order in which they arrived "
         "(run them one after the other)"
     ),
+    Gap.LONG_LOOP: (
+        "the loop of actor {actor} around `{request}` was taken for a wait, so its later rounds were not interleaved "
+        "(let it take fewer rounds)"
+    ),
+    Gap.SHARED_CACHE: "the actors share a cache, whose calls are not steps (`pytest --fencepost` explores them)",
+    Gap.SHARED_REDIS: "the actors share Redis, whose commands are not steps (`pytest --fencepost` explores them)",
+    Gap.SHARED_FILE: "the actors share a file, whose operations are not steps (a check file explores them)",
 }
 
 

@@ -70,6 +70,12 @@ class Gap(Enum):
     """A request writes and commits within one step, although a real server lets others run in between."""
     PARALLEL_REQUESTS = auto()
     """An actor has several requests under way, which become steps in the order of their arrival only."""
+    LONG_LOOP = auto()
+    """A loop is taken for a wait, although there is no other actor for which it could be waiting."""
+    SHARED_CACHE = auto()
+    """The actors share a cache whose calls are no steps. The next two are the same for other stores."""
+    SHARED_REDIS = auto()
+    SHARED_FILE = auto()
 
 
 @dataclass(slots=True)

@@ -90,9 +90,11 @@ class Participant:
 
     def complete_request(self, text: str) -> Request:
         """Replace the text of the current request, now that its parameters are known."""
-        self.request = Request(text, self.request.stack if self.request else ())
-        self.loops.note_completed(self.request)
-        return self.request
+        completed = Request(text, self.request.stack if self.request else ())
+        if completed != self.request:  # or the same round would count twice
+            self.loops.note_completed(completed)
+        self.request = completed
+        return completed
 
     def notice(self, writes: Footprint) -> None:
         """Stop waiting if another actor's writes may have freed the lock, or ended the loop."""

@@ -2,10 +2,17 @@
 
 Such a loop has infinitely many schedules. After a few rounds, the scheduler therefore sets the actor aside until
 another one has changed something that it looked at.
+
+A loop over rows can look the same, as when each line of an order loads the same product. To set that actor aside would
+lose every schedule in which it overtakes the other. So a repetition counts as a wait only with further evidence: the
+actor sleeps, or the loop is *contested*, which means that another actor has written what it touches, as by taking a
+lock. A loop that is not contested does what it would do alone, where it has to end by itself.
+
+The evidence can mislead. That shows if a loop polls while no other actor is in progress; see ``Gap.LONG_LOOP``.
 """
 
 from collections import Counter
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable
 
 from fencepost.schedules.executions import Request
 from fencepost.schedules.footprints import Access, Footprint, conflict
@@ -13,7 +20,8 @@ from fencepost.schedules.footprints import Access, Footprint, conflict
 # How many rounds of a loop are explored. The weaker the evidence that it polls, the more.
 ROUNDS_WITH_SLEEP = 2
 ROUNDS_WITH_SLEEP_AND_NEW_VALUES = 6
-ROUNDS_WITHOUT_SLEEP = 20
+ROUNDS_IF_CONTESTED = 20
+ROUNDS_WITHOUT_EVIDENCE = 500
 
 
 class _Rounds:
@@ -51,17 +59,28 @@ class LoopDetector:
         self._requests = _Rounds()
         self._lines = _Rounds()  # ignores the text, which may hold the time or a random name
         self._touched: set[Access] = set()
+        self._touched_in_loop: set[Access] = set()
+        self._written_by_others: set[Access] = set()
 
-    def note_work(self, accesses: Iterable[Access], *, slept: bool) -> None:
+    def note_work(self, accesses: Collection[Access], *, slept: bool) -> None:
         self._touched.update(accesses)
+        self._touched_in_loop.update(accesses)
         self._sleeps += slept
+
+    def note_writes_of_other(self, writes: Footprint) -> None:
+        self._written_by_others.update(writes)
 
     def is_polling(self, request: Request) -> bool:
         """Take note of the actor's next request, and return whether it is one round too many."""
         request_round, slept_since_request = self._requests.add(request, self._sleeps)
         line_round, slept_since_line = self._lines.add(request.stack, self._sleeps)
-        is_polling = request_round > (ROUNDS_WITH_SLEEP if slept_since_request else ROUNDS_WITHOUT_SLEEP) or (
-            slept_since_line and line_round > ROUNDS_WITH_SLEEP_AND_NEW_VALUES
+        if request_round == 1:
+            self._touched_in_loop.clear()
+        is_polling = (
+            (slept_since_request and request_round > ROUNDS_WITH_SLEEP)
+            or (slept_since_line and line_round > ROUNDS_WITH_SLEEP_AND_NEW_VALUES)
+            or (request_round > ROUNDS_IF_CONTESTED and self._is_contested())
+            or request_round > ROUNDS_WITHOUT_EVIDENCE
         )
         self.is_retrying = is_polling or slept_since_line
         return is_polling
@@ -77,3 +96,6 @@ class LoopDetector:
         self._requests.restart()
         self._lines.restart()
         return True
+
+    def _is_contested(self) -> bool:
+        return conflict(frozenset(self._touched_in_loop), frozenset(self._written_by_others))

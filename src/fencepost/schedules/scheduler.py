@@ -55,7 +55,7 @@ import contextlib
 from collections.abc import Collection, Sequence
 
 from fencepost.schedules.actor import Backend, scheduling
-from fencepost.schedules.executions import Action, Execution, HiddenWait, Inconclusive, Step, Wait
+from fencepost.schedules.executions import Action, Execution, Gap, HiddenWait, Inconclusive, Step, Wait
 from fencepost.schedules.footprints import OPAQUE
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Command, InServer, LockBusy, Paused, Stop, Woken
@@ -137,6 +137,12 @@ class _Run:
     def _waiting(self, wait: Wait) -> list[Participant]:
         return [actor for actor in self._actors if actor.wait is wait]
 
+    def _others(self, actor: Participant) -> list[Participant]:
+        return [other for other in self._actors if other is not actor]
+
+    def _has_company(self, actor: Participant) -> bool:
+        return any(other.is_in_progress for other in self._others(actor))
+
     def _enabled(self) -> list[Participant]:
         """Return the actors that can continue, and those that can be the victim of a deadlock."""
         blocked = self._waiting(Wait.IN_SERVER)
@@ -183,8 +189,7 @@ class _Run:
         return self._await_stop(actor, action)
 
     def _await_stop(self, actor: Participant, action: Action) -> Stop | None:
-        has_company = any(other.is_in_progress for other in self._actors if other is not actor)
-        stop = actor.next_stop(may_wait_for_others=has_company)
+        stop = actor.next_stop(may_wait_for_others=self._has_company(actor))
         if stop is None:
             actor.host.hold_back()
         self._record(actor, action, stop)
@@ -200,6 +205,8 @@ class _Run:
         action.wait = actor.wait
         if actor.wait is Wait.POLLING and self._execution.polled is None:
             self._execution.polled = actor.request
+            if not self._has_company(actor):
+                self._execution.gaps[Gap.LONG_LOOP] = action
         if stop is None:
             return
         action.response = response or action.response
@@ -210,8 +217,9 @@ class _Run:
         writes = frozenset(access for access in stop.work.accesses if access.writes)
         if not writes or isinstance(stop, LockBusy):
             return
-        for other in self._actors:
-            if other is not actor and other.is_in_progress and not (was_retrying and other.loops.is_retrying):
+        for other in self._others(actor):
+            other.loops.note_writes_of_other(writes)
+            if other.is_in_progress and not (was_retrying and other.loops.is_retrying):
                 other.notice(writes)
 
     # Ending a step
