@@ -48,7 +48,7 @@ MAY_USE_LINUX = (
     "fencepost.storage.time.faketime",
     "fencepost.gate.techniques.disk",
     "fencepost.gate.techniques.syscalls",
-    "fencepost.web.replay.kernel",
+    "fencepost.sandbox.kernel",
     "fencepost.web.replay.limits",
     "fencepost.gate.workers",
 )

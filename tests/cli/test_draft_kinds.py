@@ -49,8 +49,8 @@ def test_a_module_gets_its_paths_redirected_and_cannot_reach_outside(tmp_path):
     assert "    shop.PRICES = pathlib.Path(path, 'data/prices.json')\n" in source
     assert "def save(store, name=('a', 'b'), price=(1, 2)):\n    return shop.save(name, price)\n" in source
     assert "double" not in source
-    assert "# - export() changes" in source
-    assert "# - publish() starts a process" in source
+    assert "# - export() was stopped, because it writes the file" in source
+    assert "# - publish() was stopped, because it starts the program touch" in source
     assert "  {'a': 1}             after save('a', 1), load()" in output
     assert sorted(path.name for path in tmp_path.glob("[!_]*")) == ["check_shop.py", "precious", "shop.py"]
     assert (tmp_path / "precious").read_text() == "mine"
@@ -65,7 +65,7 @@ def test_a_constructor_that_reaches_outside_is_refused(tmp_path):
     )
     process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
     assert process.returncode == 2
-    assert f"open() changes {tmp_path.resolve() / 'state'}, outside of the storage" in process.stdout
+    assert f"open() was stopped, because it writes the file {tmp_path.resolve() / 'state'}" in process.stdout
     assert [path.name for path in tmp_path.iterdir()] == ["shop.py"]
 
 

@@ -17,7 +17,7 @@ from fencepost.web.orms.base import Address
 from fencepost.web.replay.files import births
 from fencepost.web.replay.files.overlay import Overlay, execution_directory
 from fencepost.web.replay.files.patches import FilePatches
-from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.replay.sandbox import ReplaySandbox
 from tests.waiting import eventually
 from tests.web.replays import in_replay
 
@@ -51,7 +51,9 @@ class Replays:
     def run(self, function, *, began_ns=None):
         def replay(link):
             births._last_fork.time_ns = began_ns
-            Sandbox(Address(host=self._scratch, port=1, user="", password="", database=""), self._scratch, link.block)
+            ReplaySandbox(
+                Address(host=self._scratch, port=1, user="", password="", database=""), self._scratch, link.block
+            )
             self.patches = FilePatches(self._overlay, link)
             self._overlay.begin()
             return function()

@@ -20,12 +20,12 @@ import psycopg2
 import pytest
 
 from fencepost.findings.paths import relative_path
+from fencepost.sandbox import kernel
+from fencepost.sandbox.descriptors import detach_descriptors, file_positions
+from fencepost.sandbox.tripwires import set_tripwires
 from fencepost.web.orms.base import Address
-from fencepost.web.replay import kernel
-from fencepost.web.replay.descriptors import detach_descriptors, file_positions
 from fencepost.web.replay.limits import MAX_GROWTH_BYTES, limit_resources
-from fencepost.web.replay.sandbox import Sandbox
-from fencepost.web.replay.tripwires import set_tripwires
+from fencepost.web.replay.sandbox import ReplaySandbox
 from tests.web.replays import in_replay, is_untouched
 
 # ruff: noqa: S603, S605, S607 - the sandbox is to stop these commands
@@ -64,7 +64,7 @@ def sandboxed(scratch):
         def replay(link):
             channel = link._channel
             link.connect(channel, set_tripwires(detach_descriptors({channel.fileno()}, positions)))
-            Sandbox(address, str(scratch), link.block)
+            ReplaySandbox(address, str(scratch), link.block)
             with contextlib.suppress(Exception):
                 return function()
 
@@ -128,7 +128,7 @@ def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     with precious.open(mode, buffering=0) as file:
         assert sandboxed(dict).obstacle == ""
         obstacle = sandboxed(lambda: file.write(b"x")).obstacle
-    assert obstacle == f"writes the file {precious}, which was open before the request"
+    assert obstacle == f"writes the file {precious}, which was already open"
 
 
 def test_python_need_not_have_memfd_create(sandboxed, precious, monkeypatch):
@@ -162,7 +162,7 @@ def test_an_open_sqlite_connection_is_not_used(sandboxed, tmp_path, journal):
         connection.executescript(f"PRAGMA journal_mode = {journal}; CREATE TABLE t (a)")
         connection.execute("INSERT INTO t VALUES (1)")
         obstacle = sandboxed(lambda: connection.execute("INSERT INTO t VALUES (1)")).obstacle
-        assert obstacle.startswith("uses an SQLite connection that was open before the request")
+        assert obstacle.startswith("uses an SQLite connection that was already open")
         assert connection.execute("SELECT count(*) FROM t").fetchone() == (1,)
 
 
@@ -173,7 +173,7 @@ def test_an_sqlite_connection_is_found_even_if_the_garbage_collector_is_frozen(s
             obstacle = sandboxed(lambda: connection.execute("SELECT 1").fetchone()).obstacle
         finally:
             gc.unfreeze()
-    assert obstacle.startswith("uses an SQLite connection that was open before the request")
+    assert obstacle.startswith("uses an SQLite connection that was already open")
 
 
 def connect_in_c(address):
@@ -215,7 +215,7 @@ def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
     host, port = listener.getsockname()
     with socket.create_connection((host, port)) as client, listener.accept()[0] as server:
         obstacle = sandboxed(lambda: use(client)).obstacle
-        assert obstacle == f"uses a connection to {host}:{port}, which was open before the request"
+        assert obstacle == f"uses a connection to {host}:{port}, which was already open"
         assert is_untouched(server)
 
 

@@ -7,19 +7,20 @@ import pkgutil
 import re
 import sys
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Inbox
 from fencepost.cli.drafts.classes import drafts_for_class
-from fencepost.cli.drafts.confinement import Confinement
 from fencepost.cli.drafts.draft import Draft
 from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.repair import broken_draft, write_working_draft
-from fencepost.cli.drafts.workers import library_worker, runs_jobs, workers_for_class
+from fencepost.cli.drafts.workers import is_example, library_worker, runs_jobs, workers_for_class
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import DraftOptions
 from fencepost.gate.report.draft import draft_lines, print_progress, worker_lines
@@ -40,7 +41,7 @@ def run(options: DraftOptions) -> int:
         raise ConfigError(f"invalid name {name!r}; {EXPECTED_NAME}")
     sys.path.insert(0, "")  # the module may be in the current directory; the draft has to import it, too
     sys.dont_write_bytecode = True
-    with guarded(options.policy) as inbox:
+    with guarded(replace(options.policy, is_sandboxed=True)) as inbox:
         package = Package(name.partition(":")[0])
         subject, workers = _examine(name, package)
         title = subject.__name__ if isinstance(subject, type) else name.partition(":")[0].rpartition(".")[2]
@@ -50,7 +51,7 @@ def run(options: DraftOptions) -> int:
         if workers:
             lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
         else:
-            lines = _write_check_file(subject, path, package, Confinement(path, package, options.policy, inbox))
+            lines = _write_check_file(subject, path, package, inbox)
         print(*lines, sep="\n")
     return 0
 
@@ -83,16 +84,14 @@ def _resolve(name: str) -> object:
         raise
 
 
-def _write_check_file(
-    subject: type | ModuleType | None, path: Path, package: Package, confinement: Confinement
-) -> list[str]:
+def _write_check_file(subject: type | ModuleType | None, path: Path, package: Package, inbox: Inbox) -> list[str]:
     assert subject is not None, "only a job queue is not imported"
     drafts = list(drafts_for_class(subject) if isinstance(subject, type) else drafts_for_module(subject))
-    return _first_working(drafts, lambda draft: _write_draft(draft, path, package, confinement))
+    return _first_working(drafts, lambda draft: _write_draft(draft, path, package, inbox))
 
 
-def _write_draft(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
-    return_values = write_working_draft(draft, path, package, confinement)
+def _write_draft(draft: Draft, path: Path, package: Package, inbox: Inbox) -> list[str]:
+    return_values = write_working_draft(draft, path, package, inbox)
     left_out = len(draft.skipped) + len(draft.surplus)
     return draft_lines(path, draft.source, left_out, return_values, draft.argument.remark)
 
@@ -100,6 +99,7 @@ def _write_draft(draft: Draft, path: Path, package: Package, confinement: Confin
 def _write_worker(source: str, path: Path, policy: Policy) -> list[str]:
     """Write the file, and let its worker run a few jobs without faults."""
     print_progress("starting the worker")
+    policy = replace(policy, is_sandboxed=not is_example(source))
     path.write_text(source, encoding="utf-8")
     try:
         with Runner(path, context=RunnerContext(policy=policy, capture_output=True)) as runner:

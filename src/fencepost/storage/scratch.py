@@ -22,6 +22,8 @@ WORLD_READABLE = 0o755  # for what a server needs, since it may run as another u
 # A new directory has this prefix until it is locked, so that `sweep` does not delete it.
 _UNLOCKED_PREFIX = "new-"
 
+_in_use: set[Path] = set()
+
 
 @contextlib.contextmanager
 def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
@@ -37,10 +39,17 @@ def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
     try:
         with _locked(unlocked):
             unlocked.rename(directory)
+            _in_use.add(directory)
             yield directory
     finally:
+        _in_use.discard(directory)
         if os.getpid() == owner:  # a fork that calls sys.exit gets here, too
             remove_tree(directory)
+
+
+def own_directories() -> list[Path]:
+    """Return the scratch directories of this process, and those that it has inherited in a fork."""
+    return sorted(_in_use)
 
 
 def sweep(parent: Path | None = None) -> None:

@@ -1,21 +1,13 @@
-"""Finds the objects of a checkpoint that no library keeps a list of."""
+"""Finds the patches that a test has made."""
 
-import gc
 import sys
 from typing import Any
 
 import pytest
 
+from fencepost.base.heap import instances_of
+
 MOCK_MODULES = ("unittest.mock", "mock.mock")
-
-
-def instances_of(*bases: type) -> list[Any]:
-    """This reads the whole heap, but unlike ``gc.get_objects`` writes to none of the pages that a fork shares."""
-    classes = list(bases)
-    for each in classes:
-        classes += type.__subclasses__(each)
-    gc.unfreeze()  # frozen objects would not be found
-    return [each for each in gc.get_referrers(*classes) if issubclass(type(each), bases)]
 
 
 def active_patchers() -> list[Any]:

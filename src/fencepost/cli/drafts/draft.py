@@ -32,7 +32,9 @@ HOW_TO_ADD = """\
 #
 #     def get(store, add):
 #         return store.get(add.id)"""
-COMMENT_WIDTH = 88
+COMMENT_ITEM = textwrap.TextWrapper(
+    width=88, initial_indent="# - ", subsequent_indent="#   ", break_long_words=False, break_on_hyphens=False
+)
 
 
 @dataclass(frozen=True)
@@ -157,7 +159,7 @@ class Draft:
         if self.surplus:
             texts.append(f"left out to keep the file small: {', '.join(self.surplus)}")
         for text in texts:
-            lines += textwrap.wrap(text, COMMENT_WIDTH, initial_indent="# - ", subsequent_indent="#   ")
+            lines += COMMENT_ITEM.wrap(text)
         return "\n".join([*lines, "#", HOW_TO_ADD])
 
 

@@ -1,27 +1,33 @@
 """Runs a draft without faults, and repairs or drops its operations until it works."""
 
+import re
 import sys
 from pathlib import Path
 from typing import cast
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Inbox, Topic
 from fencepost.base.text import counted
-from fencepost.cli.drafts.confinement import Confinement
 from fencepost.cli.drafts.draft import Draft
-from fencepost.cli.drafts.linking import Linker
+from fencepost.cli.drafts.linking import Linker, Steps
 from fencepost.cli.drafts.package import Package
+from fencepost.gate.engine.draft_sandbox import post_stop, take_stops
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.inference.inferred import InferredModel
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.report.answers import answer_table, distinct_answers
 from fencepost.gate.report.draft import print_progress, skipped_lines
 from fencepost.gate.runner.loading import loaded_target
+from fencepost.model.base import Raised
+
+REFUSED_BY_KERNEL = re.compile(r"Permission denied|readonly database|unable to open database file")
+"""How C libraries, and SQLite among them, report a file that they may not write."""
 
 
-def write_working_draft(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
+def write_working_draft(draft: Draft, path: Path, package: Package, inbox: Inbox) -> list[str]:
     """Write the draft, and return its table of return values. If it cannot work, remove it and raise an error."""
     try:
-        return _repair_until_it_works(draft, path, package, confinement)
+        return _repair_until_it_works(draft, path, package, inbox)
     except BaseException:
         path.unlink(missing_ok=True)
         raise
@@ -33,13 +39,13 @@ def broken_draft(error: ConfigError, path: Path, source: str) -> ConfigError:
     return ConfigError(f"the generated check file does not work: {error}", details)
 
 
-def _repair_until_it_works(draft: Draft, path: Path, package: Package, confinement: Confinement) -> list[str]:
+def _repair_until_it_works(draft: Draft, path: Path, package: Package, inbox: Inbox) -> list[str]:
     linker = Linker(draft)
     while draft.operations:
         print_progress(f"calling {counted(len(draft.operations), 'operation')} without faults")
         path.write_text(draft.source, encoding="utf-8")
         _forget_modules(package)
-        if (return_values := _run_and_repair(draft, path, linker, confinement)) is not None:
+        if (return_values := _run_and_repair(draft, path, linker, inbox)) is not None:
             return return_values
     raise ConfigError(
         f"nothing in {draft.name} can be called automatically; write a check file by hand",
@@ -56,16 +62,19 @@ def _forget_modules(package: Package) -> None:
             del sys.modules[name]
 
 
-def _run_and_repair(draft: Draft, path: Path, linker: Linker, confinement: Confinement) -> list[str] | None:
+def _run_and_repair(draft: Draft, path: Path, linker: Linker, inbox: Inbox) -> list[str] | None:
     """Return the table of return values, or None if the draft has changed and must run again."""
     source = draft.source
-    with confinement.enforced():
-        return_values, problems = _run(path, linker)
-    if refusals := confinement.take_refusals():
-        for function, action in refusals.items():
-            if function not in draft.operations:
-                raise broken_draft(ConfigError(f"{function + '()' if function else 'a thread'} {action}"), path, source)
-            draft.skip(function, action)
+    return_values, problems = _run(path, linker)
+    stops = take_stops(inbox)
+    if refused_connections := inbox.texts(Topic.REFUSED):  # even if the code has caught the error
+        raise ConfigError(refused_connections[0])
+    for function, action in stops.items():
+        reason = f"was stopped, because it {action}"
+        if function not in draft.operations:
+            raise broken_draft(ConfigError(f"{function}() {reason}"), path, source)
+        draft.skip(function, reason)
+    if stops:
         return None
     for problem in problems:
         if problem.function is None or problem.function not in draft.operations:
@@ -85,7 +94,9 @@ def _run(path: Path, linker: Linker) -> tuple[list[str], list[ConfigError]]:
             target.module_state.restores_all = True
             lines = answer_table(distinct_answers(Exploration(target)))
             model = cast(InferredModel, target.model)
-            if linker.revise(model.machine.steps_by_operation(model.operations)):
+            steps = model.machine.steps_by_operation(model.operations)
+            _report_refusals_of_kernel(steps)
+            if linker.revise(steps):
                 return lines, []
             problems = model.useless_operations()
             if problems and (lock := find_lock(target, model.baseline)):  # only its holder can release a lock
@@ -96,3 +107,11 @@ def _run(path: Path, linker: Linker) -> tuple[list[str], list[ConfigError]]:
     except ConfigError as error:
         return [], [error]
     return lines, []
+
+
+def _report_refusals_of_kernel(steps: Steps) -> None:
+    """The kernel does not stop the process. Its refusal is an error, which would pass for a result of the operation."""
+    for name, calls in steps.items():
+        for call in calls:
+            if isinstance(call.result, Raised) and REFUSED_BY_KERNEL.search(call.result.message):
+                post_stop(name, f"seems to write outside of the storage ({call.result.message})")

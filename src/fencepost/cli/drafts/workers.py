@@ -73,7 +73,7 @@ def library_worker(package: Package) -> str | None:
     """Return the source of a worker for a queue library, if it is a known one or a backend of Django's tasks."""
     example = EXAMPLES / f"{package.name}.txt"
     if example.exists():
-        return LINTER_COMMENT.sub("", example.read_text(encoding="utf-8"))
+        return _read_example(example)
     commands = [file.stem for file in package.sources if file.parent.name == "commands" and "work" in file.stem]
     for file, source in package.sources.items():
         if commands and package.location and (backend := DJANGO_BACKEND.search(source)):
@@ -85,6 +85,15 @@ def library_worker(package: Package) -> str | None:
                 command=commands[0],
             )
     return None
+
+
+def is_example(source: str) -> bool:
+    """Return whether this is the worker of a known library. It is no guess, and calls none of the user's code."""
+    return source in map(_read_example, EXAMPLES.iterdir())
+
+
+def _read_example(path: Path) -> str:
+    return LINTER_COMMENT.sub("", path.read_text(encoding="utf-8"))
 
 
 def runs_jobs(cls: type) -> bool:

@@ -2,6 +2,7 @@
 
 import mmap
 import time
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from struct import Struct
 
@@ -32,7 +33,7 @@ class ActivityMonitor:
     def __init__(self) -> None:
         self._memory = mmap.mmap(-1, _RECORD.size)
 
-    def running(self, call: str, *, on_reused_handle: bool = False) -> "_Running":
+    def running(self, call: str, *, on_reused_handle: bool = False) -> AbstractContextManager[None]:
         """Return a context within which this call is the current activity. Contexts may be nested.
 
         At its end, the context raises any error that a proxy's thread has met on behalf of the call.

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, shorten
-from fencepost.gate.engine.activity import ActivityMonitor
+from fencepost.gate.engine.draft_sandbox import monitor_for_calls
 from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.target.functions import CheckFunction
@@ -72,13 +72,15 @@ def _run(target: Target, function: CheckFunction, directory: Path, scratch: Path
     if target.effects:
         target.effects.stop_recording()
     instruments = target.instruments
-    loops = EventLoops(instruments.clock, ActivityMonitor(), has_connections=lambda: False)
+    activity = monitor_for_calls(function.name, pipe, instruments.sqlite)
+    loops = EventLoops(instruments.clock, activity, has_connections=lambda: False)
     arguments = [target.storage.address(directory)] if takes_address(function) else []
     try:
         with (
             guard.allowing_unseen_drivers(),
             instruments.watching(lock_timeout_ms=None, sql_follows_clock=target.depends_on_time),
             instruments.clock.keeping_sleeps(),
+            activity.running(f"{function.name}()"),
         ):
             loops.resolve(function(*arguments))
     except ConfigError:

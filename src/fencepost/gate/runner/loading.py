@@ -2,9 +2,12 @@
 
 import contextlib
 from collections.abc import Iterator
+from multiprocessing.connection import Connection
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.gate.engine.draft_sandbox import sandbox_worker
+from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.setup import with_completed_setup
 from fencepost.gate.exercises.exercise import exercise_solved_by, load_exercise
 from fencepost.gate.inference.inferred import with_inferred_model
@@ -17,6 +20,8 @@ from fencepost.gate.target.source import Source
 from fencepost.gate.target.target import Target
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.host import IS_LINUX
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.scratch import own_directories, scratch_directory
 
 CALL_NAMES = {"open", "MODEL"}
 """A file that defines one of these has functions for Fencepost to call."""
@@ -54,6 +59,8 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
         raise ConfigError(f"{source.path.name}: a whole worker can be checked only on Linux; use a container")
     home = environment.import_directory
     environment.resources.callback(environment.storage.remove, home)
+    if guard.policy.is_sandboxed:
+        _import_in_sandbox(source, environment)
     with contextlib.chdir(home):  # a worker may keep its files in its working directory
         module = import_check_file(source, source.path.stem)  # a worker finds its jobs under this name
     if setup := declared_setup(module):
@@ -62,6 +69,21 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
         )
     warn_of_ignored_options(source, WORKER_OPTIONS)
     return WorkerTarget(module, home, environment.storage, environment.resources)
+
+
+def _import_in_sandbox(source: Source, environment: Environment) -> None:
+    """Try the import of a worker's draft in a fork, since it creates the queue. This process must stay unrestricted."""
+
+    def run(pipe: Connection) -> None:
+        confine_to(scratch)
+        sandbox_worker(own_directories(), environment.instruments.sqlite)
+        import_check_file(source, source.path.stem)
+        pipe.send("imported")
+
+    with scratch_directory() as scratch, Fork(run) as fork:
+        if fork.receive() is None:
+            raise ConfigError(f"the import of {source.path.name} exits the process")
+    environment.storage.restore(environment.import_directory, None)
 
 
 @contextlib.contextmanager

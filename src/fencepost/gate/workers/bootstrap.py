@@ -25,6 +25,7 @@ from fencepost.program.worker_protocol import Board
 from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, hold_until_exit, join_deployment
 from fencepost.storage import guard
+from fencepost.storage.guard.policy import Policy
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.postgres.interceptor import guard_routes_through
 from fencepost.storage.time.clock import import_time_machine
@@ -78,10 +79,15 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
     with abort_worker_on_error():
         guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
         import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
-        hold_until_exit(_sqlite_follows_clock())
+        instruments = Instruments()
+        hold_until_exit(_sqlite_follows_clock(instruments))
         hold_until_exit(follow_time_warp(TimeWarp(Path(directory))))
         available = {**DRIVERS, "postgres": _failpoints_in_guarded_postgres}
         drivers = [available[name] for name in settings.drivers]
+        if Policy.from_environment().is_sandboxed:
+            from fencepost.gate.engine.draft_sandbox import sandbox_worker  # noqa: PLC0415 - slow, and rarely needed
+
+            sandbox_worker([Path(directory), Path(settings.working_directory)], instruments.sqlite)
         has_joined = join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
         if has_joined:
             record_this_process(Path(directory))
@@ -100,9 +106,8 @@ def guard_reproducer(settings: BootstrapSettings) -> None:
 
 
 @contextlib.contextmanager
-def _sqlite_follows_clock() -> Iterator[None]:
+def _sqlite_follows_clock(instruments: Instruments) -> Iterator[None]:
     """Make SQLite's date and time functions read Python's clock, which the deployment moves."""
-    instruments = Instruments()
     with instruments.sqlite.installed(), instruments.watching(lock_timeout_ms=None, sql_follows_clock=True):
         yield
 

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Self
 
 from fencepost.base.errors import ConfigError
@@ -10,6 +10,7 @@ from fencepost.storage.guard.addresses import Endpoint
 
 ALLOW_HOSTS = "FENCEPOST_ALLOW_HOSTS"
 BLOCK_NETWORK = "FENCEPOST_BLOCK_NETWORK"
+SANDBOXED = "FENCEPOST_SANDBOXED"
 _FALSE_VALUES = ("", "0", "false", "no")
 
 
@@ -19,6 +20,8 @@ class Policy:
 
     allowed: tuple[Endpoint, ...] = ()
     block_network: bool = False
+    is_sandboxed: bool = False
+    """Whether the check file is a draft that the user has not read, so that its calls need the sandbox."""
 
     @classmethod
     def of(cls, allow_hosts: Iterable[str] = (), *, block_network: bool = False) -> Self:
@@ -33,7 +36,7 @@ class Policy:
     @classmethod
     def from_environment(cls) -> Self:
         """Return the policy that this process inherited from its parent."""
-        return cls.of()
+        return replace(cls.of(), is_sandboxed=os.environ.get(SANDBOXED) == "1")
 
     @property
     def environment(self) -> dict[str, str]:
@@ -41,6 +44,7 @@ class Policy:
         return {
             ALLOW_HOSTS: ",".join(map(str, self.allowed)),
             BLOCK_NETWORK: "1" if self.block_network else "0",
+            SANDBOXED: "1" if self.is_sandboxed else "0",
         }
 
     @property

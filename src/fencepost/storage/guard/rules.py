@@ -196,6 +196,10 @@ class Guard:
         """Return whether this endpoint leads to the server of ``storage`` or of ``import_storage``."""
         return any(storage.endpoint.covers(endpoint) for storage in self._storages())
 
+    def is_own_or_allowed(self, endpoint: Endpoint) -> bool:
+        """Return whether this is the storage, a server of the code under test, or one that the user has allowed."""
+        return self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint)
+
     def check_database(
         self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str | None = None
     ) -> None:
@@ -216,14 +220,12 @@ class Guard:
 
     def check_other(self, endpoint: Endpoint, *, report: bool = True) -> None:
         """Report a connection to something that is not a database; with ``--block-network``, raise ``ConfigError``."""
-        if not self.is_watching:
-            return
-        if self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint):
+        if not self.is_watching or self.is_own_or_allowed(endpoint):
             return
         remedy = f"stub the calling function by listing it in EFFECTS, or pass {_allow_option(endpoint)}"
         if self.policy.block_network:
             self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network); {remedy}")
-        if report:
+        if report and not self.policy.is_sandboxed:  # the sandbox is about to stop it
             post(
                 Topic.WARNING,
                 f"{calling_line()}: the code under test connects to {endpoint}, possibly thousands of times per run;"

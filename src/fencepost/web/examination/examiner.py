@@ -12,6 +12,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import end_with_parent
 from fencepost.base.text import add_secret
 from fencepost.races.secrets import Secrets
+from fencepost.sandbox import kernel
 from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
@@ -24,7 +25,6 @@ from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Abandon, Advance, Job, JobState
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Options
-from fencepost.web.replay import kernel
 from fencepost.web.results import Results
 from fencepost.web.settings import add_secret_settings
 

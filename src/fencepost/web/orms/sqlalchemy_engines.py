@@ -7,8 +7,8 @@ import sys
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from fencepost.base.heap import instances_of
 from fencepost.web.event_loops import run_in_new_loop
-from fencepost.web.instances import instances_of
 from fencepost.web.obstacles import UnsupportedStack
 from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.base import Address

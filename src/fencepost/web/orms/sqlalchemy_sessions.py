@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from typing import Any
 
+from fencepost.base.heap import instances_of
 from fencepost.base.patching import patched
-from fencepost.web.instances import instances_of
 from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.sqlalchemy_engines import StandIns, call
 

@@ -7,8 +7,8 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 from typing import Any
 
+from fencepost.base.heap import instances_of
 from fencepost.storage.postgres.connection import literal
-from fencepost.web.instances import instances_of
 from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.alembic import alembic_caveats
 from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName

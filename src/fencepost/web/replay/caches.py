@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from types import BuiltinFunctionType, SimpleNamespace
 from typing import Any, NoReturn, Protocol
 
-from fencepost.web.instances import instances_of
+from fencepost.base.heap import instances_of
 from fencepost.web.orms import django_private
 from fencepost.web.redis_keys import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private

@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may replace those of `os`
 from time import time  # a mock of `time.time` may return anything
 
+from fencepost.sandbox.descriptors import detach_descriptors, file_positions
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Aborted
-from fencepost.web.replay.descriptors import detach_descriptors, file_positions
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import NICENESS, limit_resources, tether
 from fencepost.web.replay.server import ForkServer

@@ -6,11 +6,11 @@ from posix import _exit, closerange  # tests may replace those of `os`
 from typing import Any, NoReturn
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES
+from fencepost.sandbox.tripwires import Tripwire
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Blocked, NotExamined
 from fencepost.web.project import PROJECT_DIRECTORY
 from fencepost.web.replay.messages import Crash, InjectedError
-from fencepost.web.replay.tripwires import Tripwire
 from fencepost.web.stacks import request_stack
 
 MAX_DESCRIPTOR = 4096

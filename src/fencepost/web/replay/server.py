@@ -18,6 +18,8 @@ from typing import NoReturn
 from fencepost.base.host import fork_safe_environment
 from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
+from fencepost.sandbox.descriptors import Inherited, detach_descriptors, file_positions
+from fencepost.sandbox.tripwires import set_tripwires
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import BeforeStatement, Redirection
@@ -28,7 +30,6 @@ from fencepost.web.records import OrmName
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
-from fencepost.web.replay.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.files.overlay import Overlay
 from fencepost.web.replay.files.patches import FilePatches
@@ -48,10 +49,9 @@ from fencepost.web.replay.messages import (
     Translating,
 )
 from fencepost.web.replay.redis_clients import relay_redis
-from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.replay.sandbox import ReplaySandbox
 from fencepost.web.replay.sleeps import report_sleeps
 from fencepost.web.replay.sockets import exempt_from_patches
-from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
 from fencepost.web.units import Ending, Outcome, Production, Unit
@@ -86,7 +86,7 @@ class ForkServer:
         self._inherited = inherited
         self._invariants = invariants
         self._link = Link()
-        self._sandbox: Sandbox | None = None
+        self._sandbox: ReplaySandbox | None = None
 
     def serve(self) -> NoReturn:
         """Raise ``EOFError`` when the examiner is done."""
@@ -137,7 +137,7 @@ class ForkServer:
         redirection = _REDIRECTIONS[setup.orm]
         with real_date_classes():
             redirection.load_drivers()
-            self._sandbox = Sandbox(setup.address, setup.scratch, self._link.block)
+            self._sandbox = ReplaySandbox(setup.address, setup.scratch, self._link.block)
             self._orm = redirection(setup.address, setup.settings, before_statement)
         self._production = Production(setup.settings, self._orm.commit_injected, lambda: self._link.ask(Retrying()))
 

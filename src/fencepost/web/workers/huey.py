@@ -6,8 +6,8 @@ import importlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.base.heap import instances_of
 from fencepost.base.patching import patched
-from fencepost.web.instances import instances_of
 from fencepost.web.units import Delivery, Record, Retry, UnitKind
 from fencepost.web.workers.base import NO_UNIQUENESS, Call, recording, recording_method
 

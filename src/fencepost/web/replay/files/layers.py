@@ -12,8 +12,8 @@ import stat
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 
+from fencepost.sandbox.tripwires import MAX_COPIED_BYTES
 from fencepost.web.replay.files.births import is_newer_than_request
-from fencepost.web.replay.tripwires import MAX_COPIED_BYTES
 
 ROOT = "/"
 _CHUNK_BYTES = 2**20

@@ -20,11 +20,11 @@ from fencepost.program.file_calls import LOCK_IS_HELD, lock_file_call
 from fencepost.program.file_objects import CompleteScan
 from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.program.host_files import path_of_descriptor
+from fencepost.sandbox.audit import WRITING_FLAGS, open_by_full_path
 from fencepost.web.replay.files.overlay import Overlay, Use
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.locks import using_file_lock
 from fencepost.web.replay.messages import FileFailure, Sleeping
-from fencepost.web.replay.sandbox import WRITING_FLAGS, open_by_full_path
 
 MAX_POLLS = 100
 """A replay waits for a file if it sleeps this often right after it has used that file."""

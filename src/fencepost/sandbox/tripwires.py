@@ -1,4 +1,4 @@
-"""Notices when a replay uses a file or a connection that was open before its request.
+"""Notices when a fork uses a file or a connection that it has inherited.
 
 A detached descriptor can do no harm. But the application might swallow its error, and then seem to be correct.
 """
@@ -10,22 +10,22 @@ import posix
 from collections.abc import Iterable
 from typing import Protocol
 
-from fencepost.base.host.files import copy_to_nameless_file, create_nameless_file
-from fencepost.web.replay.descriptors import Inherited, replace_descriptor
+from fencepost.base.host.files import copy_to_nameless_file, create_nameless_file, reopen_for_reading
+from fencepost.sandbox.descriptors import Inherited
 
 MAX_COPIED_BYTES = 64 * 2**20
-"""Each replay copies the files that are open for both reading and writing. A larger one stays read-only."""
+"""Each fork copies the files that are open for both reading and writing. A larger one stays read-only."""
 
 _SQLITE_HEADER = b"SQLite format 3\0"
 
 
 class Tripwire(Protocol):
     def breach(self) -> str | None:
-        """Return the reason why the request is not examined, if the descriptor was used."""
+        """Return what was done with the descriptor, if it was used."""
 
 
-def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
-    """Replace descriptors that are detached already."""
+def set_tripwires(descriptors: Iterable[Inherited], *, ignores_logs: bool = True) -> list[Tripwire]:
+    """Replace descriptors that are detached already. To write a temporary file is no breach."""
     tripwires: list[Tripwire] = []
     for descriptor in descriptors:
         with contextlib.suppress(OSError):  # it was closed meanwhile
@@ -33,15 +33,16 @@ def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
             if not descriptor.is_file:
                 tripwires.append(_ConnectionTripwire(descriptor))
             elif descriptor.is_readable and posix.pread(descriptor.number, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER:
-                # SQLite would write its journal next to the real file. The sandbox notices the use of a connection.
-                replace_descriptor(descriptor.number, posix.open(os.devnull, os.O_RDONLY))
+                tripwires.append(_DatabaseTripwire(descriptor))
             elif not descriptor.is_readable or status.st_size <= MAX_COPIED_BYTES:
-                tripwires.append(_FileTripwire(descriptor))
+                tripwire = _FileTripwire(descriptor)
+                if not descriptor.is_deleted and not (ignores_logs and descriptor.name.endswith(".log")):
+                    tripwires.append(tripwire)
     return tripwires
 
 
 class _FileTripwire:
-    """A private copy of the file. To write a temporary file or a log is no breach."""
+    """A private copy of the file. It reports each write only once."""
 
     def __init__(self, descriptor: Inherited) -> None:
         self._descriptor = descriptor
@@ -51,10 +52,32 @@ class _FileTripwire:
         posix.dup2(self._copy, descriptor.number)
 
     def breach(self) -> str | None:
-        name = self._descriptor.name
-        if self._descriptor.is_deleted or name.endswith(".log") or not posix.fstat(self._copy).st_mtime:
+        if not posix.fstat(self._copy).st_mtime:
             return None
-        return f"writes the file {name}, which was open before the request"
+        posix.utime(self._copy, (0, 0))
+        return f"writes the file {self._descriptor.name}, which was already open"
+
+
+class _DatabaseTripwire:
+    """A read-only file that is no SQLite database. Its time of access shows whether SQLite has tried it.
+
+    With a copy, SQLite would write its journal next to the real file. With an empty file, it would delete the real
+    write-ahead log. The authorizer of the sandbox sees most statements first, but none that has to load the schema.
+    """
+
+    def __init__(self, descriptor: Inherited) -> None:
+        self._name = descriptor.name
+        writable = create_nameless_file()
+        posix.write(writable, b"not a database")
+        self._decoy = reopen_for_reading(writable)
+        posix.close(writable)
+        posix.utime(self._decoy, (0, 1))  # a file system may update the first time only if the second is later
+        posix.dup2(self._decoy, descriptor.number)
+
+    def breach(self) -> str | None:
+        if not posix.fstat(self._decoy).st_atime:
+            return None
+        return f"uses the SQLite database {self._name}, which was already open"
 
 
 class _ConnectionTripwire:
@@ -72,7 +95,7 @@ class _ConnectionTripwire:
     def breach(self) -> str | None:
         if _has_data(self._near) and not _has_data(self._far):
             return None
-        return f"uses a connection to {self._name}, which was open before the request"
+        return f"uses a connection to {self._name}, which was already open"
 
 
 def _has_data(end: _socket.socket) -> bool:

@@ -14,6 +14,7 @@ from fcntl import F_GETFL
 
 from fencepost.base.host.files import reopen_for_reading
 from fencepost.program.host_files import open_descriptors, path_of_descriptor, real_fcntl
+from fencepost.sandbox.permit import Permit
 
 _NULL_DEVICE = posix.stat(os.devnull).st_rdev
 _STANDARD_STREAMS = (0, 1, 2)
@@ -21,7 +22,7 @@ _STANDARD_STREAMS = (0, 1, 2)
 
 @dataclass(frozen=True)
 class Inherited:
-    """A descriptor through which the test process can change something."""
+    """A descriptor through which the parent can change something."""
 
     number: int
     name: str
@@ -40,11 +41,23 @@ def file_positions() -> dict[int, int]:
     return positions
 
 
+def is_permitted(descriptor: int, permit: Permit) -> bool:
+    """Return whether a descriptor leads to a file or a server that the process would be allowed to open anew."""
+    try:
+        status = posix.fstat(descriptor)
+    except OSError:  # it is closed
+        return False
+    if not stat.S_ISSOCK(status.st_mode):
+        return permit.allows_path(path_of_descriptor(descriptor))
+    peer = _peer_of(descriptor)
+    return bool(peer) and permit.allows_address(peer)
+
+
 def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> list[Inherited]:
     """Give each open file a private, read-only descriptor under the same number, and disconnect everything else.
 
-    Otherwise a fork could write to the test's database or talk to its servers. It would also move the position in each
-    file that it reads, and keep the test's locks and ports in use. The numbers stay taken, so nothing new gets one.
+    Otherwise a fork could write to its parent's database or talk to its servers. It would also move the position in
+    each file that it reads, and keep its parent's locks and ports in use. The numbers stay taken, so none is reused.
     """
     inherited = []
     for descriptor in open_descriptors():
@@ -55,15 +68,15 @@ def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> l
         if descriptor in keep or (status.st_rdev == _NULL_DEVICE and descriptor not in _STANDARD_STREAMS):
             continue
         if descriptor in _STANDARD_STREAMS:
-            replace_descriptor(descriptor, posix.open(os.devnull, os.O_RDWR))
+            _replace_descriptor(descriptor, posix.open(os.devnull, os.O_RDWR))
             continue
         if described := _describe(descriptor, status):
             inherited.append(described)
-        replace_descriptor(descriptor, _harmless_copy(descriptor, status, positions.get(descriptor, 0)))
+        _replace_descriptor(descriptor, _harmless_copy(descriptor, status, positions.get(descriptor, 0)))
     return inherited
 
 
-def replace_descriptor(descriptor: int, replacement: int) -> None:
+def _replace_descriptor(descriptor: int, replacement: int) -> None:
     """Move ``replacement`` to the number of ``descriptor``."""
     posix.dup2(replacement, descriptor)
     posix.close(replacement)
@@ -81,7 +94,7 @@ def _harmless_copy(descriptor: int, status: os.stat_result, position: int) -> in
 
 def _describe(descriptor: int, status: os.stat_result) -> Inherited | None:
     if stat.S_ISSOCK(status.st_mode):
-        return Inherited(descriptor, _peer_of(descriptor), is_file=False)
+        return Inherited(descriptor, address_text(_peer_of(descriptor)) or "a socket", is_file=False)
     access = real_fcntl(descriptor, F_GETFL) & os.O_ACCMODE
     if access == os.O_RDONLY:
         return None
@@ -94,16 +107,17 @@ def _describe(descriptor: int, status: os.stat_result) -> Inherited | None:
     return None
 
 
-def _peer_of(descriptor: int) -> str:
-    # With a default timeout, the new object would make the socket nonblocking, also for the test process.
+def _peer_of(descriptor: int) -> object:
+    """Return the address to which a socket is connected, or an empty string."""
+    # With a default timeout, the new object would make the socket nonblocking, also for the parent.
     timeout = _socket.getdefaulttimeout()
     _socket.setdefaulttimeout(None)
     connection = _socket.socket(fileno=descriptor)
     _socket.setdefaulttimeout(timeout)
     try:
-        return address_text(connection.getpeername()) or "a socket"
+        return connection.getpeername()
     except OSError:
-        return "a socket"
+        return ""
     finally:
         connection.detach()
 

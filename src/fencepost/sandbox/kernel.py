@@ -7,11 +7,13 @@ import ctypes
 import os
 import posix
 import signal
+import stat
 import struct
 from collections.abc import Callable
 from typing import NoReturn
 
 from fencepost.program.host import IS_LINUX
+from fencepost.sandbox.permit import Permit
 
 _libc = ctypes.CDLL(None)
 
@@ -40,6 +42,9 @@ _IPV4_ADDRESS_SIZE, _IPV6_ADDRESS_SIZE = 16, 28
 
 _PROT_READ = 1
 
+_SEMAPHORES = "/dev/shm"  # noqa: S108 - see sem_overview(7)
+_SHARED_WITH_FORKS = ("/dev/zero", f"{_SEMAPHORES}/sem.")  # how /proc names anonymous memory and semaphores
+
 _handlers: list[object] = []  # the C library holds no reference
 
 
@@ -60,8 +65,8 @@ def landlock_version() -> int:
     return max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0) if IS_LINUX else 0
 
 
-def restrict(*, scratch: str, sockets: str) -> None:
-    """Refuse programs, signals, connections except to the directory ``sockets``, and writes outside of ``scratch``."""
+def restrict(permit: Permit) -> None:
+    """Refuse all programs, and the signals, connections and writes that the permit does not allow."""
     version = landlock_version()
     if not version:
         return
@@ -69,18 +74,31 @@ def restrict(*, scratch: str, sockets: str) -> None:
         sum(rights for since, rights in table.items() if since <= version)
         for table in (_FILE_RIGHTS_BY_VERSION, _NETWORK_RIGHTS_BY_VERSION, _SCOPES_BY_VERSION)
     )
-    attributes = struct.pack("=QQQ", files, network, scopes)
+    attributes = struct.pack("=QQQ", files, 0 if permit.uses_ip else network, scopes)
     ruleset = _system_call(_CREATE_RULESET, attributes, len(attributes), 0)
     if ruleset < 0:
         return
-    for path, rights in ((scratch, ~_EXECUTE), (sockets, _RESOLVE_UNIX), (os.devnull, _WRITE_FILE | _TRUNCATE)):
-        if files & rights:
-            descriptor = posix.open(path, os.O_PATH)
-            _system_call(_ADD_RULE, ruleset, _PATH_BENEATH, struct.pack("=Qi", files & rights, descriptor), 0)
-            posix.close(descriptor)
+    for path in (*permit.paths, os.devnull):
+        _add_rule(ruleset, path, files & ~_EXECUTE)
+    for path in permit.socket_paths:
+        _add_rule(ruleset, path, files & _RESOLVE_UNIX)
+    if permit.may_fork:
+        _add_rule(ruleset, _SEMAPHORES, files & ~_EXECUTE)
     _libc.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     _system_call(_RESTRICT_SELF, ruleset, 0)
     posix.close(ruleset)
+
+
+def _add_rule(ruleset: int, path: str, rights: int) -> None:
+    try:
+        descriptor = posix.open(path, os.O_PATH)
+    except FileNotFoundError:
+        return
+    if not stat.S_ISDIR(posix.fstat(descriptor).st_mode):
+        rights &= _WRITE_FILE | _TRUNCATE | _RESOLVE_UNIX
+    if rights:
+        _system_call(_ADD_RULE, ruleset, _PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
+    posix.close(descriptor)
 
 
 def trap_connections(on_attempt: Callable[[], NoReturn]) -> None:
@@ -106,17 +124,19 @@ def trap_connections(on_attempt: Callable[[], NoReturn]) -> None:
     _libc.prctl(_PR_SET_SECCOMP, _FILTER_MODE, struct.pack("HP", len(instructions), ctypes.addressof(code)), 0, 0)
 
 
-def trap_shared_memory(on_write: Callable[[list[str]], NoReturn]) -> None:
-    """Make all shared memory read-only. A write calls the function with the names of the mapped files."""
+def trap_shared_memory(permit: Permit, on_write: Callable[[list[str]], NoReturn]) -> None:
+    """Make shared memory read-only. A write calls the function with the names of the mapped files."""
     if not IS_LINUX:
         return
     names = set()
     for line in read_proc("maps").splitlines():
         addresses, permissions, *details = line.split(maxsplit=5)
-        if permissions == "rw-s":
+        name = details[-1]
+        is_permitted = permit.allows_path(name) or (permit.may_fork and name.startswith(_SHARED_WITH_FORKS))
+        if permissions == "rw-s" and not is_permitted:
             start, end = (int(address, 16) for address in addresses.split("-"))
             _libc.mprotect(ctypes.c_void_p(start), ctypes.c_size_t(end - start), _PROT_READ)
-            names.add(details[-1])
+            names.add(name)
     if names:
         _on_fault(signal.SIGSEGV, lambda: on_write(sorted(names)))
 
