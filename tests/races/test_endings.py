@@ -111,3 +111,11 @@ def test_a_loop_of_equal_queries_does_not_hide_a_lost_update(execute):
 
     with pytest.raises(fencepost.RaceFound, match="lost update"):
         fencepost.race(pay, pay)
+
+
+def test_a_retry_that_never_reaches_the_database_is_inconclusive(execute):
+    def pay():
+        raise TypeError("a mistake in the test")
+
+    with pytest.raises(fencepost.Inconclusive, match="never reached the database, even in its retry"):
+        fencepost.race(pay, retry=pay, check=lambda: execute("SELECT balance FROM wallet") == [(100,)])

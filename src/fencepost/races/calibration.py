@@ -21,6 +21,10 @@ STEADY_RUNS = 5
 REPETITION_HELP = (
     "only the database is reset between runs, so clear any state in memory with reset=, and seed random choices"
 )
+CONNECTION_HELP = (
+    "it must query a table, through a connection that is opened after Fencepost has taken control, and with the URL or "
+    "the path that Fencepost controls"
+)
 ORDER_HELP = (
     "run them one after the other, and neither at once (as asyncio.gather and threads do) nor in the order of a set"
 )
@@ -100,15 +104,12 @@ class Calibration:
         raise Inconclusive(message) from errors[0]
 
     def _require_statements(self, actor: int, observations: Sequence[Observation]) -> None:
-        if any(_has_statements(observation, actor) for observation in observations):
+        if any(has_statements(observation, actor) for observation in observations):
             return
         name = ACTOR_NAMES[actor]
-        if _has_statements(self._first, actor):
+        if has_statements(self._first, actor):
             raise Inconclusive(f"actor {name} reached the database only in its first run: {REPETITION_HELP}")
-        raise Inconclusive(
-            f"actor {name} never reached the database: it must query a table, through a connection that is opened "
-            "after Fencepost has taken control, and with the URL or the path that Fencepost controls"
-        )
+        raise Inconclusive(f"actor {name} never reached the database: {CONNECTION_HELP}")
 
 
 def not_repeated(detail: str, *executions: Execution) -> Inconclusive:
@@ -147,7 +148,7 @@ def _outline(observation: Observation) -> object:
     return paths, [row.table for row in observation.added], [row.table for row in observation.removed]
 
 
-def _has_statements(observation: Observation, actor: int) -> bool:
+def has_statements(observation: Observation, actor: int) -> bool:
     return any(step.actor == actor and step.action.request and step.footprint for step in observation.execution.steps)
 
 

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from fencepost.races.calibration import Calibration, not_repeated
+from fencepost.races.calibration import CONNECTION_HELP, Calibration, has_statements, not_repeated
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
@@ -92,6 +92,8 @@ class _Explorer:
         self._oracle.calibrate(order, observation, observation)
         if failure := self._confirmed(observation):
             return self._explain(failure)
+        if not any(has_statements(observation, actor) for actor in order):
+            raise Inconclusive(f"the actor never reached the database, even in its retry: {CONNECTION_HELP}")
         return Report.of(Coverage(schedules=1, complete=True), refusals={}, masked=[], warnings=[])
 
     def _search(self, known: Sequence[Observation], warnings: Sequence[str]) -> Report | Failure:
