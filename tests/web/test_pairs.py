@@ -85,9 +85,9 @@ class Checkpoint:
         self.is_open = False
 
 
-def member_with(endpoint, footprint):
-    recording = SimpleNamespace(endpoint=endpoint, test=endpoint)
-    return Member(recording, Checkpoint(), memory_bytes=0, is_survey=False, footprint=footprint)
+def member_with(endpoint, footprint, *, is_partner=False):
+    recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner)
+    return Member(recording, Checkpoint(), memory_bytes=0, is_other_payload=False, footprint=footprint)
 
 
 def chosen_by(pool, members):
@@ -125,6 +125,15 @@ def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
     assert len(set(chosen)) == len(chosen) <= limit
     assert sorted([*chosen, *pool.left_out]) == sorted(conflicting)
     assert not any(member.checkpoint.is_open for member in members)
+
+
+@pytest.mark.unit
+def test_partners_are_paired_only_with_affected_requests():
+    footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
+    members = [member_with(name, footprint, is_partner=name != "edited") for name in ("before", "edited", "later")]
+    pool = Pool(None)
+    assert chosen_by(pool, members) == [("before", "edited"), ("edited", "later")]
+    assert not pool.left_out
 
 
 @pytest.mark.unit

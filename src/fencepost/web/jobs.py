@@ -46,8 +46,8 @@ class Job:
     """See ``examination.followers``. Their channels come last."""
     features: Features
     is_of_fixture: bool = False
-    is_survey: bool = False
-    """Whether only the footprint is wanted, because the request is another payload for a known endpoint."""
+    is_other_payload: bool = False
+    """Whether the request does nothing new at its endpoint, but may change other columns."""
     is_from_pool: bool = False
     memory_bytes: int = 0
     """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
@@ -55,6 +55,15 @@ class Job:
     @property
     def is_pair(self) -> bool:
         return len(self.requests) > 1
+
+    @property
+    def is_partner(self) -> bool:
+        return all(request.is_partner for request in self.requests)
+
+    @property
+    def is_survey(self) -> bool:
+        """Whether only the footprint is wanted."""
+        return self.is_other_payload or self.is_partner
 
     @property
     def joins_pool(self) -> bool:

@@ -72,3 +72,5 @@ class RecordedUnit:
     """Those that it has used on a real server. A checkpoint has the keys of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
     """The names of those that apply to its test."""
+    is_partner: bool = False
+    """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""

@@ -1,5 +1,5 @@
-"""``--fencepost-changed``: tells which requests run code that differs from a Git revision.
+"""``--fencepost-changed``: tells which tests cannot reach the code that differs from a Git revision.
 
-``git`` lists the files, ``functions`` compares two versions of a module, and ``watch`` sees the changed functions run.
-Where it is not certain which requests an edit affects, all are examined.
+``git`` lists the files, and ``functions`` compares two versions of a module. ``impact`` has the design: it follows the
+``references`` to the changed functions. ``watch`` then sees which tests enter that code, by means of ``marks``.
 """

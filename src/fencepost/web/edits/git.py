@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -10,15 +11,22 @@ from fencepost.base.text import one_line
 
 
 @dataclass(frozen=True)
-class ChangedFile:
-    path: Path
-    name: str
-    """Relative to the root of the repository."""
-    old_source: bytes
-    """Empty unless it is a Python file that the revision has."""
+class WorkingTree:
+    """The files of a repository, by their paths from its root."""
+
+    root: Path
+    modules: Sequence[str]
+    """All Python files."""
+    changed: Mapping[str, bytes]
+    """Each with its old source. That is empty unless it is a Python file that the revision has."""
+
+    def read(self, file: str) -> bytes:
+        """Return the current content, which is empty for a deleted file."""
+        path = self.root / file
+        return path.read_bytes() if path.is_file() else b""
 
 
-def changed_files(revision: str, directory: Path) -> list[ChangedFile]:
+def working_tree(revision: str, directory: Path) -> WorkingTree:
     """Compare the working tree with a revision. A file that is neither tracked nor ignored counts as new."""
     root = Path(os.fsdecode(_git(directory, "rev-parse", "--show-toplevel")).removesuffix("\n"))
     try:
@@ -32,7 +40,9 @@ def changed_files(revision: str, directory: Path) -> list[ChangedFile]:
     new = _names(_git(root, *diff, "--diff-filter=A", commit, "--"))
     new += _names(_git(root, "ls-files", "-z", "--others", "--exclude-standard"))
     sources = {name: _git(root, "cat-file", "blob", f"{commit}:{name}") for name in old if name.endswith(".py")}
-    return [ChangedFile((root / name).resolve(), name, sources.get(name, b"")) for name in sorted({*old, *new})]
+    changed = {name: sources.get(name, b"") for name in sorted({*old, *new})}
+    files = {*changed, *_names(_git(root, "ls-files", "-z", "--recurse-submodules"))}
+    return WorkingTree(root.resolve(), sorted(name for name in files if name.endswith(".py")), changed)
 
 
 def _names(output: bytes) -> list[str]:

@@ -5,7 +5,8 @@ import contextlib
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.web.edits.git import changed_files
+from fencepost.web.edits.git import working_tree
+from fencepost.web.edits.impact import impact_of
 from fencepost.web.edits.watch import Watch
 
 WATCH = pytest.StashKey[Watch]()
@@ -13,10 +14,12 @@ WATCH = pytest.StashKey[Watch]()
 
 def start_watching(config: pytest.Config, revision: str) -> None:
     try:
-        files = changed_files(revision, config.rootpath)
+        tree = working_tree(revision, config.rootpath)
     except ConfigError as error:
         raise pytest.UsageError(str(error)) from None
-    config.stash[WATCH] = Watch(revision, files, config.getini("python_files"))
+    impact = impact_of(tree, config.getini("python_files"), config.getini("fencepost_functions"))
+    config.stash[WATCH] = Watch(tree.root, impact)
+    config.pluginmanager.register(config.stash[WATCH], "fencepost-watch")
     resources = contextlib.ExitStack()
     resources.enter_context(config.stash[WATCH].installed())
     config.add_cleanup(resources.close)

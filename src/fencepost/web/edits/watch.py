@@ -1,60 +1,46 @@
-"""Sees which of the changed functions a request runs.
+"""Sees which tests enter the code that an edit affects.
 
-A profiler would slow down every call of every test. Instead, a changed module is compiled with one more statement at
-the start of each changed function, much as pytest rewrites assertions. So the watch must be installed before the
-project is imported.
+A test counts as a whole, with its fixtures and its threads: what the edit does in one place may change the rows that
+another request finds, or show that the race of an earlier one does harm.
 """
 
-import ast
 import contextlib
+import inspect
 import sys
 import traceback
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from fnmatch import fnmatch
+from collections.abc import Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
-from pathlib import Path, PurePosixPath
-from types import CodeType, ModuleType
+from pathlib import Path
+from types import ModuleType
 
-from fencepost.web.edits.functions import Function, changed_functions
-from fencepost.web.edits.git import ChangedFile
+import pytest
 
-_NOTE_CALL = "@fencepost_note_call"
-"""The name of a global that no source can have."""
+from fencepost.web.edits.impact import Impact
+from fencepost.web.edits.marks import NOTE_CALL, MarkingLoader
+from fencepost.web.edits.references import module_of
+from fencepost.web.results import Results
+
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap>"
-_SHARED_MODULES = frozenset({"alembic", "conftest", "migrations", "models", "settings"})
-"""Names of modules and packages that shape all requests. The tests do not even import some of them."""
-_CONFIGURATION = ("*.cfg", "*.env", "*.ini", "*.lock", "*.sql", "*.toml", "*.yaml", "*.yml", "*requirements*.txt")
 
 
 class Watch:
-    """It is a finder for ``sys.meta_path``."""
+    """A finder for ``sys.meta_path``, and a pytest plugin. Install it before the project is imported."""
 
-    def __init__(self, revision: str, files: Sequence[ChangedFile], test_patterns: Sequence[str]) -> None:
-        self.revision = revision
-        self.reason_for_all = ""
-        """If so, why any request may be affected from now on."""
-        self.calls: Counter[str] = Counter()
-        """Of the changed functions in the modules that have been imported, by ``file::function``."""
-        self.test: Path | None = None
-        """The file of the test that is running, or that has run last."""
-        self._tests: set[Path] = set()
-        self._modules: dict[Path, ChangedFile] = {}
-        for file in files:
-            name = PurePosixPath(file.name)
-            if any(map(name.match, test_patterns)):
-                self._tests.add(file.path)
-            elif _is_shared(name):
-                self._select_all(f"{name} has changed")
-            elif name.suffix == ".py":
-                self._modules[file.path] = file
-        self._stems = {path.parent.name if path.stem == "__init__" else path.stem for path in self._modules}
+    def __init__(self, root: Path, impact: Impact) -> None:
+        self.is_idle = impact == Impact()
+        """Whether no test can be affected."""
+        self._root = root
+        self._impact = impact
+        self._reason_for_all = impact.reason_for_all
+        self._fixtures = set(impact.fixtures)
+        self._stems = set(map(module_of, impact.code))
+        self._checked_modules: set[str] = set()
+        self._have_tests_begun = False
+        self._calls: set[str] = set()
+        """The marks that the current test has passed."""
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        for name, module in list(sys.modules.items()):
-            if name.rpartition(".")[2] in self._stems and (file := self._file_of(getattr(module, "__spec__", None))):
-                self._select_all(f"{file.name} has changed, and is imported before pytest starts")
         sys.meta_path.insert(0, self)
         try:
             yield
@@ -62,79 +48,96 @@ class Watch:
             with contextlib.suppress(ValueError):  # a test may have replaced the list
                 sys.meta_path.remove(self)
 
-    @property
-    def selects_any_request(self) -> bool:
-        """A test that has changed may lead a request down another branch."""
-        return bool(self.reason_for_all) or self.test in self._tests
-
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
         if name.rpartition(".")[2] not in self._stems:
             return None
         others = sys.meta_path[sys.meta_path.index(self) + 1 :]
         spec = next(filter(None, (finder.find_spec(name, path, target) for finder in others)), None)
-        if spec is not None and (file := self._file_of(spec)):
-            if type(spec.loader) is SourceFileLoader:
-                spec.loader = _MarkingLoader(name, spec.loader.path, file, self)
-            else:
-                self._select_all(f"{file.name} has changed, and another tool compiles it")
+        if spec is not None and type(spec.loader) is SourceFileLoader:
+            origin = Path(spec.loader.path)
+            files = self._files_of(name, origin)
+            if len(files) == 1 and _have_same_content(origin, self._root / files[0]):
+                spec.loader = MarkingLoader(spec.loader, files[0], self._impact, self._note_call)
         return spec
 
-    def mark(self, module: ast.Module, file: ChangedFile) -> None:
-        """Make the changed functions of a module report their calls."""
-        functions = None
-        with contextlib.suppress(SyntaxError, ValueError):  # of the old version
-            functions = changed_functions(ast.parse(file.old_source), module)
-        if functions is None:
-            self._select_all(f"{file.name} has changed outside of its functions")
-        for function, name in (functions or {}).items():
-            place = f"{file.name}::{name}"
-            self.calls[place] += 0
-            for each in list(ast.walk(function)):  # what a function returns may be called long after it
-                if isinstance(each, Function):
-                    _insert_call(each, place)
+    def pytest_runtest_logstart(self) -> None:
+        self._have_tests_begun = True
 
-    def note_call(self, place: str) -> None:
-        self.calls[place] += 1
-        if not self.reason_for_all and (self.test is None or _is_importing()):
-            self._select_all(f"{place} has changed, and runs when the application is loaded")
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
+        """A fixture that outlives its test passes the effects of an edit on to later ones."""
+        earlier = self._calls
+        self._calls = set()
+        try:
+            return (yield)
+        finally:
+            if self._calls and request.fixturename and request.scope != "function":
+                self._fixtures.add(request.fixturename)
+            self._calls |= earlier
 
-    def _select_all(self, reason: str) -> None:
-        self.reason_for_all = self.reason_for_all or reason
+    def end_test(self, item: pytest.Item, results: Results) -> bool:
+        """Return whether the edits may affect a test. If not, its results list its endpoints only as unaffected."""
+        self._check_marks()
+        calls = self._calls
+        self._calls = set()
+        writers = {name for name, endpoint in results.endpoints.items() if endpoint.writing_requests}
+        results.edits.functions |= self._impact.functions
+        if writers:
+            results.edits.reached |= calls & self._impact.functions
+        if self._reason_for_all:
+            results.edits.reasons_for_all.add(self._reason_for_all)
+        if self._reason_for_all or calls or self._has_affected_source(item):
+            return True
+        results.edits.unaffected |= writers
+        results.endpoints.clear()
+        return False
 
-    def _file_of(self, spec: ModuleSpec | None) -> ChangedFile | None:
-        return self._modules.get(Path(spec.origin).resolve()) if spec and spec.origin else None
+    def _has_affected_source(self, item: pytest.Item) -> bool:
+        path = item.path.resolve()
+        if not isinstance(item, pytest.Function) or not path.is_relative_to(self._root):
+            return True  # the analysis has not read this test
+        file = path.relative_to(self._root).as_posix()
+        places = {file, *(f"{file}::{node.name.partition('[')[0]}" for node in item.listchain())}
+        return bool(places & self._impact.tests or self._fixtures.intersection(item.fixturenames))
+
+    def _note_call(self, place: str) -> None:
+        self._calls.add(place)
+        if not self._reason_for_all and (not self._have_tests_begun or _is_importing()):
+            self._reason_for_all = f"an edit affects {place}, which is used when the application is loaded"
+
+    def _check_marks(self) -> None:
+        """A module has none if it was imported early, compiled by another tool, or taken from a different copy."""
+        for name in sorted(set(sys.modules) - self._checked_modules):
+            self._checked_modules.add(name)
+            module = sys.modules.get(name)
+            origin = inspect.getattr_static(module, "__file__", None)  # `getattr` would load a lazy module
+            if not isinstance(origin, str) or inspect.getattr_static(module, NOTE_CALL, None):
+                continue
+            for file in self._files_of(name, Path(origin)):
+                reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
+                self._reason_for_all = self._reason_for_all or reason
+
+    def _files_of(self, module: str, origin: Path) -> list[str]:
+        """Return the affected files of which a module may be the original or an installed copy."""
+        stems = {module.rpartition(".")[2], module_of(str(origin))} & self._stems
+        if not stems:
+            return []
+        paths = {file: self._root / file for file in self._impact.code if module_of(file) in stems}
+        return [file for file, path in paths.items() if _can_import(path, module) or _have_same_content(path, origin)]
 
 
-class _MarkingLoader(SourceFileLoader):
-    """It neither reads nor writes cached bytecode."""
-
-    def __init__(self, name: str, path: str, file: ChangedFile, watch: Watch) -> None:
-        super().__init__(name, path)
-        self._file = file
-        self._watch = watch
-
-    def get_code(self, _name: str) -> CodeType:
-        module = ast.parse(self.get_data(self.path), self.path)
-        self._watch.mark(module, self._file)
-        return compile(module, self.path, "exec", dont_inherit=True)
-
-    def exec_module(self, module: ModuleType) -> None:
-        setattr(module, _NOTE_CALL, self._watch.note_call)
-        super().exec_module(module)
+def _can_import(path: Path, module: str) -> bool:
+    """Return whether a file has this name if the directory of its outermost package is in ``sys.path``."""
+    names = tuple(module.split("."))
+    parts = (path.parent if path.stem == "__init__" else path.with_suffix("")).parts
+    return parts[-len(names) :] == names and not Path(*parts[: -len(names)], "__init__.py").exists()
 
 
-def _is_shared(name: PurePosixPath) -> bool:
-    if name.suffix == ".py":
-        return not _SHARED_MODULES.isdisjoint(name.with_suffix("").parts)
-    return any(fnmatch(str(name), pattern) for pattern in _CONFIGURATION)
-
-
-def _insert_call(function: Function, place: str) -> None:
-    index = 0 if ast.get_docstring(function) is None else 1
-    call = ast.Expr(ast.Call(ast.Name(_NOTE_CALL, ast.Load()), [ast.Constant(place)], []))
-    for node in ast.walk(call):
-        ast.copy_location(node, function.body[min(index, len(function.body) - 1)])
-    function.body.insert(index, call)
+def _have_same_content(one: Path, other: Path) -> bool:
+    try:
+        return one.read_bytes() == other.read_bytes()
+    except OSError:  # as for a module in a ZIP file
+        return False
 
 
 def _is_importing() -> bool:

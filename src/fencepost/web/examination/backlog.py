@@ -54,8 +54,8 @@ class OpenJob:
 
     @property
     def urgency(self) -> tuple[int, bool, int]:
-        """The lowest goes first. A pair has only one stage, which comes after the first of each request."""
-        turn = 1 if self.job.is_pair else self.stages
+        """The lowest goes first. A pair or a partner has one stage, which comes after the first of each request."""
+        turn = 1 if self.job.is_pair or self.job.is_partner else self.stages
         return turn, self.job.is_of_fixture, self.number
 
     def close_checkpoints(self) -> None:
@@ -103,7 +103,8 @@ class Backlog:
         with self._changed:
             if job.joins_pool and checkpoints:
                 own, *checkpoints = checkpoints
-                self._newcomers[self._numbers + 1] = Member(job.requests[0], own, job.memory_bytes, job.is_survey)
+                member = Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
+                self._newcomers[self._numbers + 1] = member
             if job.is_pair:
                 self._pool.exclude(job.pair)
             self._open_job(job, checkpoints)
@@ -129,7 +130,9 @@ class Backlog:
             taken.is_running = False
             taken.state = state
             if not taken.stages:
-                self._claims.settle(taken.number, taken.job.features, is_examined=state.is_examined)
+                # One footprint is enough for a partner. Of the other payloads, a few more get a turn.
+                is_surveyed = taken.job.is_partner and not taken.job.is_other_payload and state.footprint is not None
+                self._claims.settle(taken.number, taken.job.features, is_examined=state.is_examined or is_surveyed)
                 if taken.number in self._newcomers:
                     self._newcomers[taken.number].footprint = state.footprint
             taken.stages += 1

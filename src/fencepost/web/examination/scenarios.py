@@ -105,7 +105,8 @@ class Examination:
         with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as stage:
             race = self._race(stage.testbed, stage.parts, stage.alone, Scenario.PAIR)
             participants = Participants(stage.parts, stage.parts[stage.host].replayer, is_aligned=stage.is_aligned)
-            self._report(self._explore(race, stage.parts[0]), race.scenario, participants)
+            examined = next(part for part in stage.parts if not part.replayer.recording.is_partner)
+            self._report(self._explore(race, examined), race.scenario, participants)
         self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
 
     def _result_of(self, part: ActorPart) -> EndpointResult:

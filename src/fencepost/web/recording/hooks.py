@@ -34,7 +34,7 @@ class RecordingHooks:
         self._invariants: dict[Path, Invariants] = {}
         """By the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        self._recorder = Recorder(options.endpoints, watch, functions=options.functions)
+        self._recorder = Recorder(options.endpoints, functions=options.functions)
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -57,14 +57,12 @@ class RecordingHooks:
         if item.path not in self._invariants:
             self._invariants[item.path] = invariants_for(item)
         self._recorder.invariants = self._invariants[item.path]
-        if self._watch is not None:
-            self._watch.test = item.path.resolve()
         result = yield
         if self._service is None:
             self._discard_candidates()
             return result
         try:
-            self._hand_over(self._service)
+            self._hand_over(item, self._service)
         except Exception as error:  # noqa: BLE001 - the other tests must still run
             self._give_up(f"the requests of {item.nodeid} and later tests were not examined ({error_text(error)})")
         return result
@@ -80,10 +78,16 @@ class RecordingHooks:
     def pytest_sessionfinish(self) -> None:
         self._discard_candidates()  # of a test that was interrupted
 
-    def _hand_over(self, service: Channel) -> None:
+    def _hand_over(self, item: pytest.Item, service: Channel) -> None:
         recorder = self._recorder
+        has_pool = self._options.max_pairs != 0
+        is_affected = True
+        if self._watch is not None:
+            is_affected = self._watch.end_test(item, recorder.results)
+            if not is_affected and (self._watch.is_idle or not has_pool):
+                self._discard_candidates()  # no pair will need them
         candidates = recorder.take_candidates()
-        submit_new(candidates, service, with_surveys=self._options.max_pairs != 0)
+        submit_new(candidates, service, with_surveys=has_pool, is_affected=is_affected)
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():

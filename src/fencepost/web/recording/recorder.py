@@ -13,7 +13,6 @@ from types import ModuleType
 from fencepost.base.private import UnsupportedRelease
 from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
-from fencepost.web.edits.watch import Watch
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import django_views, flask, starlette
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
@@ -40,14 +39,12 @@ class Recorder:
     def __init__(
         self,
         endpoints: EndpointFilter | None = None,
-        watch: Watch | None = None,
         *,
         functions: Sequence[str] = (),
         max_alike: int = 2,
     ) -> None:
         """``max_alike`` is how many requests of one test are kept if they have the same features."""
         self._endpoints = endpoints or EndpointFilter()
-        self._watch = watch
         self._functions = functions
         self._max_alike = max_alike
         self.results = Results()
@@ -117,8 +114,7 @@ class Recorder:
         """Without this, the summary would count only the other endpoints, and call them all examined."""
         is_write = statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))
         endpoint = self._direct_calls.running_view() if is_write and getpid() == self._pid else None
-        may_be_edited = self._watch is None or bool(self._watch.calls)
-        if endpoint is not None and self._endpoints.admits(endpoint) and may_be_edited:
+        if endpoint is not None and self._endpoints.admits(endpoint):
             result = self.results.endpoint(endpoint)
             result.writing_requests = max(result.writing_requests, 1)  # its statements do not show where a call ends
             result.add_obstacle(django_views.UNRECORDED)
@@ -132,8 +128,6 @@ class Recorder:
             yield
             return
         trace = RequestTrace(outer if enclosing is not None else None)
-        if self._watch is not None:
-            trace.earlier_calls = self._watch.calls.copy()
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
@@ -185,7 +179,9 @@ class Recorder:
     def _keep(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals.update({endpoint, without_operation(endpoint)})
-        if not self._is_wanted(request, trace):
+        if not self._endpoints.admits(endpoint):
+            if trace.writes or request.is_expected_to_write:
+                self.results.excluded.add(endpoint)
             return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if request.is_expected_to_write:
@@ -223,28 +219,6 @@ class Recorder:
             )
             leader.followers.append(Follower(recording, checkpoint))
         return True
-
-    def _is_wanted(self, request: Unit, trace: RequestTrace) -> bool:
-        """Return whether the user's options select a request. If they do not, the results say so."""
-        is_listed = bool(trace.writes) or request.is_expected_to_write
-        if not self._endpoints.admits(request.endpoint):
-            if is_listed:
-                self.results.excluded.add(request.endpoint)
-            return False
-        watch, edits = self._watch, self.results.edits
-        if watch is None:
-            return True
-        called = watch.calls - trace.earlier_calls
-        edits.functions.update(watch.calls)
-        if trace.writes:
-            edits.reached.update(called)
-        if watch.reason_for_all:
-            edits.reasons_for_all.add(watch.reason_for_all)
-        if called or watch.selects_any_request:
-            return True
-        if trace.writes:
-            edits.unaffected.add(request.endpoint)
-        return False
 
     def _candidate(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:

@@ -13,13 +13,16 @@ from fencepost.web.recording.candidates import Candidate
 from fencepost.web.units import Intent, UnitKind
 
 
-def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool) -> None:
-    """Submit the requests that do something new, and close all checkpoints."""
+def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool, is_affected: bool) -> None:
+    """Submit the requests that do something new, and close all checkpoints.
+
+    If the edits of ``--fencepost-changed`` do not affect their test, they are only partners for the requests of others.
+    """
     with contextlib.ExitStack() as stack:
         for candidate in candidates:
             stack.callback(candidate.close)
         distinct = _distinct(candidates)
-        for pair in _pairs(distinct):
+        for pair in _pairs(distinct) if is_affected else ():
             job = _job(pair, features_of_pair(*(each.recording for each in pair)))
             if service.ask(Claim(job.features)):
                 with _branches(pair, job) as branches:
@@ -29,6 +32,8 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         ordered = sorted(distinct, key=lambda each: (each.is_of_fixture, -len(each.features)))
         jobs = [(candidate, _job([candidate], candidate.features)) for candidate in ordered]
         jobs += _surveys(candidates, service) if with_surveys else []
+        if not is_affected:
+            jobs = [(candidate, _as_partner(job)) for candidate, job in jobs if job.joins_pool]
         # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
         wanted = [
             (candidate, job, stack.enter_context(_branches([candidate], job)))
@@ -52,9 +57,20 @@ def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tupl
         recording = candidate.recording
         if candidate.is_of_fixture or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
             continue
-        if candidate.is_repeat or service.ask(IsKnown(candidate.features)):
+        variants = (candidate.features, _of_partner(candidate.features))
+        if candidate.is_repeat or any(service.ask(IsKnown(features)) for features in variants):
             job = _job([candidate], frozenset({("another payload", recording.endpoint)}))
-            yield candidate, replace(job, followers=(), is_survey=True)
+            yield candidate, replace(job, followers=(), is_other_payload=True)
+
+
+def _as_partner(job: Job) -> Job:
+    requests = [replace(request, is_partner=True) for request in job.requests]
+    return replace(job, requests=requests, followers=(), features=_of_partner(job.features))
+
+
+def _of_partner(features: Features) -> Features:
+    """A partner is not examined, so it must not stand in for a request that does the same."""
+    return frozenset(("partner", feature) for feature in features)
 
 
 def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:

@@ -1,6 +1,5 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
-from collections import Counter
 from collections.abc import Hashable
 from typing import NamedTuple
 
@@ -32,8 +31,6 @@ class RequestTrace:
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
         self.obstacle: NotExamined | None = None
-        self.earlier_calls: Counter[str] = Counter()
-        """What ``Watch.calls`` was when the request began."""
         self.earlier_candidates = 0
         """How many units of its test had been kept when it began."""
         self.redis_keys: dict[RedisKey, list[list[object]]] = {}

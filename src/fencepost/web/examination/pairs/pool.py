@@ -12,6 +12,7 @@ Invariants
 ----------
 - The choice depends only on the order in which the requests are added.
 - Two endpoints are paired at most once.
+- Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
 - Each pair with a conflict is chosen, or is counted in ``left_out``, or is another one of the same saving line.
 """
 
@@ -49,7 +50,7 @@ class Member:
     checkpoint: Channel
     """The channel to the checkpoint itself, from which each pair gets a new branch."""
     memory_bytes: int
-    is_survey: bool
+    is_other_payload: bool
     footprint: Footprint | None = None
     """Known once a replay has run."""
 
@@ -60,6 +61,7 @@ class _Entry(NamedTuple):
     endpoint: str
     test: str
     footprint: Footprint
+    is_partner: bool
 
 
 Choice = tuple[Member, Member]
@@ -95,7 +97,7 @@ class Pool:
     def add(self, member: Member) -> Iterator[Choice]:
         """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
         assert member.footprint is not None  # without one, a request does not get here
-        entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint)
+        entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
             if found := _conflicts(entry, earlier):
                 self._seen.setdefault(pair_of(entry.endpoint, earlier.endpoint), set()).update(found)
@@ -104,7 +106,7 @@ class Pool:
                 self._conflicts[member, other] = found
         self._entries.append(entry)
         self._members[member] = entry
-        if not member.is_survey:
+        if not member.is_other_payload:
             self._requests += 1
         while self._is_overfull():
             oldest = next(iter(self._members))
@@ -174,6 +176,8 @@ def _pair(choice: Choice) -> Pair:
 
 
 def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
+    if one.is_partner and other.is_partner:
+        return []
     if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
         return []  # a task cannot start before it is enqueued
     if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):
