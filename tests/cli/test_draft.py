@@ -239,3 +239,18 @@ def test_the_name_of_the_handle_does_not_collide_with_a_parameter():
         def add(self, tag: str): ...
 
     assert next(drafts_for_class(Tag)).operations == {"add": "def add(tag_, tag=('a', 'b')):\n    return tag_.add(tag)"}
+
+
+@pytest.mark.slow
+def test_a_generator_that_raises_is_left_out(tmp_path):
+    (tmp_path / "box.py").write_text(
+        "import pathlib\n"
+        "class Box:\n"
+        "    def __init__(self, path): self.path = pathlib.Path(path)\n"
+        "    def put(self, text: str): self.path.write_text(text)\n"
+        "    def get(self): return self.path.exists() and self.path.read_text()\n"
+        "    def shares(self): yield 1 / 0\n"
+    )
+    process = run(tmp_path, *PLAIN_COMMAND, "try", "box:Box")
+    assert process.returncode == 0, process.stdout
+    assert "# - shares() returns an object that raises ZeroDivisionError" in process.stdout

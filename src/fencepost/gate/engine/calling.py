@@ -56,7 +56,11 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     if target.is_inferred:
         if call.ticket is not None and returned:
             tickets[call.ticket] = returned
-        return normalize(returned)
+        try:
+            return normalize(returned)
+        except Exception as error:  # a generator runs only now
+            reason = f"returns an object that raises {type(error).__name__} when it is read; return plain data instead"
+            raise operation_error(target.function(call.function), reason) from error
 
     if call.ticket is None or returned is None:
         return returned
