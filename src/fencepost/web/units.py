@@ -2,11 +2,11 @@
 
 An adapter watches the tests for one sort of unit, and says in the terms of this module how it has ended and how
 production may run it. ``frameworks`` has the adapters for HTTP, and ``workers`` has the others. Nothing else knows what
-a status code is, or a broker. Since most units are requests, the rest of the plugin speaks of a *request* for any of
+a status code is, or a worker. Since most units are requests, the rest of the plugin speaks of a *request* for any of
 them, and calls its name an *endpoint*.
 """
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
@@ -121,14 +121,36 @@ class Delivery:
 
 
 @dataclass(frozen=True)
+class Message:
+    """A task in its queue."""
+
+    id: str
+    changes: Mapping[str, bytes] = field(default_factory=dict)
+    """The pickled values that differ from those of the recorded call, under names that the adapter chooses."""
+    is_delayed: bool = False
+
+
+class Broker(Protocol):
+    """Holds the messages of one task outside of the process that runs it."""
+
+    def take(self) -> Sequence[Message]:
+        """Return those that a crash has left, if any."""
+
+    def keep(self, messages: Sequence[Message]) -> None:
+        """Take note of those that remain if this process dies."""
+
+    def wait_for_retry(self, messages: Sequence[Message], *, is_delayed: bool) -> None:
+        """Take note of those that an attempt has left, and return when the first one is due."""
+
+
+@dataclass(frozen=True)
 class Production:
     """What a replay must do as in production, and unlike its test."""
 
     settings: Mapping[str, object]
     commit_injected: Callable[[], Awaitable[None]]
     """For a framework whose tests replace the dependency that commits."""
-    wait_for_retry: Callable[[], object] = lambda: None
-    """Gives the other replay a turn, as the delay of a queue would."""
+    broker: Broker | None = None
 
 
 class Unit(Protocol):

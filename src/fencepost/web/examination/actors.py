@@ -2,14 +2,14 @@
 
 import contextlib
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import assert_never
 
 from fencepost.program.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response
-from fencepost.schedules.footprints import Access, Region, Space
+from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.examination.redis_relay import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.examination.replayer import Replayer, receive
@@ -26,16 +26,18 @@ from fencepost.web.replay.messages import (
     Executing,
     FileFailure,
     InjectedError,
+    Keeping,
     MockedLock,
     QueuedTask,
     RedisPacket,
     Responded,
     Retrying,
     Sleeping,
+    Taking,
     Translating,
 )
 from fencepost.web.translation import Translation
-from fencepost.web.units import Ending, Outcome, Retry
+from fencepost.web.units import Ending, Message, Outcome, Retry
 
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
@@ -49,9 +51,7 @@ The scheduler lets it get this far only if no other replay can release the lock.
 CACHE_REGION = "(cache)"
 _TIMED_OUT = Outcome(Ending.FAILED, "no answer", verb="gives", error="waits for a lock that is never released")
 
-_Question = (
-    Executing | Effect | CacheAccess | CacheChange | MockedLock | RedisPacket | Retrying | Sleeping | Translating
-)
+_Question = Executing | Effect | CacheAccess | CacheChange | MockedLock | RedisPacket | Sleeping | Translating
 
 
 @dataclass(frozen=True)
@@ -101,6 +101,8 @@ class SharedState:
     redis: SharedKeys = field(default_factory=SharedKeys)
     tasks: dict[str, bytes] = field(default_factory=dict)
     """The first one of each name that has been enqueued."""
+    undelivered: dict[Replayer, Sequence[Message]] = field(default_factory=dict)
+    """What each task that has crashed has left in its queue."""
     begun: int = 0
     """How many replays have begun."""
     ended: int = 0
@@ -125,6 +127,7 @@ class Relay:
         self._has_injected_error = False
         self._mocked_locks: set[str] = set()
         self._violations: Violations = {}
+        self._undelivered: Sequence[Message] = ()
         self._previous: object = None
         self._ended_before = shared.ended
 
@@ -133,6 +136,8 @@ class Relay:
         with contextlib.closing(self._redis):
             response = self._relay()
         self._shared.ended += 1
+        if response is None:
+            self._shared.undelivered[self._part.replayer] = self._undelivered
         effects = tuple(effect for effect in self._effects if effect.kind is not EffectKind.LOGIN)
         return Served(
             outline=response.outline if response else CRASHED,
@@ -168,7 +173,24 @@ class Relay:
                     self._expire_cache_entries()
                     self._redis.expire_keys()
                     return _TIMED_OUT if self._polls > MAX_POLLS else None
-                channel.send(self._fault(message) or self._handle(message))
+                channel.send(self._reply_to(message))
+
+    def _reply_to(self, message: _Question | Taking | Keeping | Retrying) -> object:
+        """``Taking`` and ``Keeping`` are only bookkeeping, so they are no place for a fault."""
+        match message:
+            case Taking():
+                return self._shared.undelivered.pop(self._part.replayer, ())
+            case Keeping():
+                self._undelivered = message.messages
+                return None
+            case Retrying():
+                if self._has_injected_error:  # the crash that follows is no kill
+                    self._undelivered = message.messages
+                fault = self._fault(message)
+                if fault is None:
+                    self._wait_for_retry(message)
+                return fault
+        return self._fault(message) or self._handle(message)
 
     def _take_task(self) -> bytes | None:
         """Its arguments may be random, so take those of this execution if the request has got that far."""
@@ -235,7 +257,7 @@ class Relay:
                 self._change_cache(message.entries)
             case RedisPacket():
                 return self._use_redis(message)
-            case Sleeping() | Retrying():
+            case Sleeping():
                 actor.note_sleep()
                 return self._note_poll(is_poll=had_tried_in_vain)
             case _:
@@ -246,6 +268,19 @@ class Relay:
         self._actor.remote_stack = stack
         with self._actor.step(text):
             self._actor.respond(Response(details=details))
+
+    def _wait_for_retry(self, retrying: Retrying) -> None:
+        """A delay outlasts the other replay. Otherwise a task could use up its retries while that one is paused."""
+        self._undelivered = retrying.messages
+        if not retrying.is_delayed:
+            return
+        self._actor.remote_stack = ()
+        with self._actor.step("waits for its retry"):
+            self._actor.touch({OPAQUE})  # any step may begin or end the other replay
+            while self._shared.begun > self._shared.ended + 1:
+                if not self._actor.wait_for_lock(can_time_out=True):  # the other one waits, too
+                    break
+            self._actor.respond(Response())
 
     def _note_poll(self, *, is_poll: bool) -> bool:
         """A sleep is a poll if it follows a vain attempt at a lock. The replay is told whether it is one."""

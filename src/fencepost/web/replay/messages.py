@@ -13,7 +13,7 @@ from fencepost.web.redis_keys import InitialKeys
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
-from fencepost.web.units import Outcome
+from fencepost.web.units import Message, Outcome
 
 # To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the first attached channel.
 # The second is its lifeline; see `limits.tether`. That of the checkpoint itself comes before any of these messages.
@@ -159,8 +159,23 @@ class Sleeping:
 
 
 @dataclass(frozen=True)
+class Taking:
+    """A task begins. The reply has the messages that a crash has left of it."""
+
+
+@dataclass(frozen=True)
+class Keeping:
+    """If the replay dies from now on, its queue delivers these."""
+
+    messages: Sequence[Message]
+
+
+@dataclass(frozen=True)
 class Retrying:
-    """A task has raised an exception, and its queue would run it again after a while."""
+    """An attempt at a task has ended, and has left these in its queue."""
+
+    messages: Sequence[Message]
+    is_delayed: bool
 
 
 @dataclass(frozen=True)

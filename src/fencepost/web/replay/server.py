@@ -28,6 +28,7 @@ from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
 from fencepost.web.records import OrmName
 from fencepost.web.replay import warmup
+from fencepost.web.replay.broker import RelayedBroker
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
 from fencepost.web.replay.effects import report_effects
@@ -44,7 +45,6 @@ from fencepost.web.replay.messages import (
     Prepare,
     ReplaySetup,
     Responded,
-    Retrying,
     StartReplay,
     Translating,
 )
@@ -139,7 +139,7 @@ class ForkServer:
             redirection.load_drivers()
             self._sandbox = ReplaySandbox(setup.address, setup.scratch, self._link.block)
             self._orm = redirection(setup.address, setup.settings, before_statement)
-        self._production = Production(setup.settings, self._orm.commit_injected, lambda: self._link.ask(Retrying()))
+        self._production = Production(setup.settings, self._orm.commit_injected, RelayedBroker(self._link))
 
     def _create_tables(self, message: CreateTables) -> object:
         def create(setup: ReplaySetup) -> Declarations:

@@ -14,21 +14,14 @@ from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
 from fencepost.web.event_loops import run_in_new_loop
-from fencepost.web.units import Delivery, Ending, Intent, Outcome, Production, Reason, Record, UnitKind
-
-MAX_ATTEMPTS = 3
-"""A replay retries a task at once. If that does not help, it may be waiting for the other replay."""
+from fencepost.web.units import Delivery, Ending, Intent, Outcome, Production, Record, UnitKind
 
 NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
 
-_REFUSALS = ("LockError", "SystemExit", "TaskLockedException")
-"""These are deliberate although no ``raise`` under test is behind them: a lock of redis-py or Huey, or ``sys.exit``."""
-_RETURNS = Outcome(Ending.ACCEPTED, "returns")
-_POSTPONED = Outcome(Ending.REFUSED, "is retried later", reason=Reason.POSTPONED)
+RETURNS = Outcome(Ending.ACCEPTED, "returns")
 
-
-def _never(_error: Exception) -> bool:
-    return False
+_REFUSALS = ("LockError", "RateLimitExceeded", "SystemExit", "TaskLockedException")
+"""These are deliberate although no ``raise`` under test is behind them: a library's lock or limit, or ``sys.exit``."""
 
 
 @dataclass
@@ -37,11 +30,9 @@ class Call:
 
     kind: UnitKind
     name: str
-    run: Callable[[], object]
+    run: Callable[..., object]
     """Does what production does for one attempt. It may return a coroutine."""
     delivery: Delivery = field(default_factory=Delivery)
-    is_retried: Callable[[Exception], bool] = _never
-    """Whether the queue runs it again after this exception."""
     outcome: Outcome | None = None
 
     intent = Intent.WRITE
@@ -55,41 +46,34 @@ class Call:
         return self.kind is UnitKind.FUNCTION
 
     def note_return(self) -> None:
-        self.outcome = _RETURNS
+        self.outcome = RETURNS
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         """A checkpoint is still in any context that its test has entered."""
         return contextlib.nullcontext()
 
-    def replay(self, production: Production) -> Outcome:
-        for _ in range(MAX_ATTEMPTS):
-            try:
-                return self._returned(self._attempt())
-            except Exception as error:
-                if not self.is_retried(error):
-                    raise
-            production.wait_for_retry()
-        return _POSTPONED
+    def replay(self, production: Production) -> Outcome:  # noqa: ARG002 - part of the protocol
+        return self._returned(self._attempt())
 
     def failure(self, error: BaseException) -> Outcome:
         """A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds."""
         if isinstance(error, SystemExit) and not error.code:
-            return _RETURNS
+            return RETURNS
         name = type(error).__name__
         is_refusal = is_deliberate(error) or name in _REFUSALS
         ending = Ending.REFUSED if is_refusal else Ending.FAILED
         return Outcome(ending, f"raises {name}", error=error_text(error), error_stack=raising_stack(error))
 
-    def _attempt(self) -> object:
-        result = self.run()
+    def _attempt(self, *arguments: object) -> object:
+        result = self.run(*arguments)
         return run_in_new_loop(result) if inspect.iscoroutine(result) else result
 
     def _returned(self, result: object) -> Outcome:
         if not self.kind.has_caller:
-            return _RETURNS
+            return RETURNS
         # To ask an object for its text might run a query.
         body = json.dumps(result, skipkeys=True, default=lambda value: type(value).__name__)
-        return Outcome(Ending.ACCEPTED, _RETURNS.code, body=body, is_json=True)
+        return Outcome(Ending.ACCEPTED, RETURNS.code, body=body, is_json=True)
 
 
 Describe = Callable[..., Call | None]

@@ -3,16 +3,21 @@
 import contextlib
 import functools
 import importlib
+import inspect
+import socket
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NoReturn
+from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.units import Delivery, Record, Retry, UnitKind
 from fencepost.web.workers.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.workers.queues import Attempt, QueuedCall
 
 MODULES = ("celery.app.task",)
 
 _UNIQUE_PACKAGES = ("celery_once", "celery_singleton")
+_FIRST_DELIVERY = {"is_eager": True, "exchange": None, "routing_key": None, "priority": None, "redelivered": False}
+_REDELIVERY = _FIRST_DELIVERY | {"redelivered": True}
 
 
 @contextlib.contextmanager
@@ -25,7 +30,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
     def recording_apply(task: Any, args: Any = None, kwargs: Any = None, *others: Any, **options: Any) -> Any:
         if str(task.name).startswith("celery."):  # the parts of a workflow are tasks by themselves
             return apply(task, args, kwargs, *others, **options)
-        call = call_of(task, args or (), kwargs or {})
+        call = call_of(task, args or (), kwargs or {}, retries=options.get("retries"), headers=options.get("headers"))
         with record(call):
             result = apply(task, args, kwargs, *others, **options)
             if result.successful():
@@ -53,9 +58,11 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object]) -> Call:
-    run = functools.partial(_deliver, task, args, kwargs)
-    return Call(UnitKind.TASK, task.name, run, _delivery_of(task), _is_retry)
+def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object], **request: object) -> Call:
+    """``request`` has attributes of ``task.request``. Those that are None get their defaults."""
+    given = {name: value for name, value in request.items() if value is not None}
+    run = functools.partial(_deliver, task, {"args": args, "kwargs": kwargs, **given})
+    return QueuedCall(UnitKind.TASK, task.name, run, _delivery_of(task))
 
 
 def registered(app: Any, name: str | None) -> Any:
@@ -72,8 +79,12 @@ def _describe(task: Any, /, *args: object, **kwargs: object) -> Call | None:
 def _delivery_of(task: Any) -> Delivery:
     packages = [base.__module__.partition(".")[0] for base in type(task).__mro__]
     unique = next((package for package in packages if package in _UNIQUE_PACKAGES), None)
-    if task.acks_late:
+    if task.acks_late and task.reject_on_worker_lost:
         retry, rule = Retry.AFTER_KILL, "with acks_late, Celery delivers a task again if its worker is killed"
+    elif task.acks_late:  # if only a child of the pool is killed, its parent acknowledges the task
+        retry, rule = Retry.AFTER_KILL, "with acks_late, Celery delivers a task again if its whole worker is killed"
+    elif _is_retried_if_lost(task, retries=0):
+        retry, rule = Retry.AFTER_KILL, "with retry_on_worker_lost, Celery retries a task if its pool process is killed"
     else:
         retry, rule = Retry.AFTER_EXCEPTION, "without acks_late, Celery does not deliver a task again"
     return Delivery(
@@ -84,36 +95,68 @@ def _delivery_of(task: Any) -> Delivery:
     )
 
 
-def _deliver(task: Any, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
-    """Run it with its signals and handlers, which may release a lock. Raise the exception with which it ends."""
-    errors: list[BaseException] = []
-
-    def note_failure(sender: Any, exception: BaseException, traceback: Any, **_: object) -> None:
-        if sender.name == task.name:
-            errors.append(exception.with_traceback(traceback))
-
-    signal = importlib.import_module("celery.signals").task_failure
-    signal.connect(note_failure)
-    try:
-        with patched(importlib.import_module("celery.app.task").Task, "retry", _retry):
-            result = task.apply(args, kwargs, throw=False)
-    finally:
-        signal.disconnect(note_failure)
-    if errors:
-        raise errors[-1]
-    if _is_retry(result.result):
-        raise result.result
+def _is_retried_if_lost(task: Any, retries: int) -> bool:
+    """This follows ``Request.on_failure``. An older release accepts the option, but ignores it."""
+    is_supported = hasattr(importlib.import_module("celery.app.task").Task, "retry_on_worker_lost")
+    has_retries = task.max_retries is None or retries < task.max_retries
+    return bool(is_supported and task.retry_on_worker_lost and has_retries)
 
 
-def _retry(
-    task: Any, *_: object, exc: Exception | None = None, max_retries: int | None = None, **__: object
-) -> NoReturn:
-    """The real method would run an eager task again by itself, and without giving the other replay a turn."""
-    exceptions = importlib.import_module("celery.exceptions")
-    if (task.max_retries if max_retries is None else max_retries) == 0:
-        raise exc or exceptions.MaxRetriesExceededError()
-    raise exceptions.Retry(exc=exc)
+def _deliver(task: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
+    """Run it with its signals and handlers, which may release a lock. Raise the exception with which it fails."""
+    request = {
+        "id": attempt.message.id,
+        "root_id": recorded.get("id", attempt.message.id),
+        "task": task.name,
+        "hostname": socket.gethostname(),
+        "is_eager": True,
+        "retries": 0,
+        "delivery_info": _FIRST_DELIVERY,
+        **recorded,
+        **attempt.changes,
+    }
+    if task.acks_late:
+        attempt.redeliver_if_killed(delivery_info=_REDELIVERY)
+    elif _is_retried_if_lost(task, request["retries"]):
+        attempt.redeliver_if_killed(retries=request["retries"] + 1)
+
+    # Not `task.apply`, which would run a retry by itself, and without giving the other replay a turn.
+    trace = importlib.import_module("celery.app.trace").build_tracer(task.name, task, eager=True, app=task.app)
+    with _sending_retries(task, attempt), _keeping_request(task):
+        ending = trace(request["id"], request["args"], request["kwargs"], request).info
+    match ending and ending.state:
+        case "FAILURE":
+            raise ending.retval
+        case "REJECTED" if ending.retval.requeue and task.acks_late:  # otherwise it has been acknowledged already
+            attempt.retry(is_delayed=False, delivery_info=_REDELIVERY)
+        case "RETRY" if not inspect.ismethod(task.retry):  # the test has mocked it
+            attempt.retry(is_delayed=True, retries=request["retries"] + 1)
 
 
-def _is_retry(error: object) -> bool:
-    return isinstance(error, importlib.import_module("celery.exceptions").Retry)
+def _sending_retries(task: Any, attempt: Attempt) -> patched:
+    """Return a context in which ``task.retry`` works as in a worker, and sends its message to the attempt."""
+    retry = task.retry
+    signatures = importlib.import_module("celery.canvas").Signature
+
+    def send(signature: Any) -> None:
+        options = signature.options
+        attempt.retry(
+            is_delayed=bool(options.get("countdown") or options.get("eta")),
+            args=signature.args,
+            kwargs=signature.kwargs,
+            retries=options["retries"],
+            headers=options.get("headers"),
+            delivery_info=_FIRST_DELIVERY,
+        )
+
+    def retry_in_worker(*arguments: object, **options: object) -> object:
+        with patched(task.request, "is_eager", value=False), patched(signatures, "apply_async", send):
+            return retry(*arguments, **options)
+
+    return patched(task, "retry", retry_in_worker)
+
+
+def _keeping_request(task: Any) -> patched:
+    """In older releases, an override of ``__call__`` hides the request unless it runs in a worker."""
+    push = task.push_request
+    return patched(task, "push_request", lambda *arguments, **fields: push(*arguments, **vars(task.request) | fields))

@@ -64,12 +64,13 @@ def celery_task(task: Any, args: Any = None, kwargs: Any = None, *_: object, **o
     """The parameters are those of ``apply_async``. Return None if no worker may start the task at once."""
     if options.get("countdown") or options.get("eta"):
         return None
-    return _queued(task.name, celery.call_of, task, tuple(args or ()), dict(kwargs or {}))
+    request = {"id": options.get("task_id"), "headers": options.get("headers")}
+    return _queued(task.name, celery.call_of, task, tuple(args or ()), dict(kwargs or {}), **request)
 
 
-def _queued(name: str, load: Callable[..., Unit], *arguments: object) -> QueuedTask | None:
+def _queued(name: str, load: Callable[..., Unit], *arguments: object, **options: object) -> QueuedTask | None:
     with contextlib.suppress(Exception):  # then no real queue would take its arguments, either
-        return QueuedTask(name, pickle.dumps(functools.partial(load, *arguments)))
+        return QueuedTask(name, pickle.dumps(functools.partial(load, *arguments, **options)))
     return None
 
 
@@ -88,18 +89,25 @@ def _enqueue(
     return PendingResult(reporter, name, task_id)
 
 
+def _enqueue_celery(
+    reporter: Reporter, name: str, task: Any, arguments: tuple[Any, ...], options: dict[str, Any]
+) -> PendingResult:
+    """The request may store the id of the result, by which the task then finds its row."""
+    options["task_id"] = options.get("task_id") or str(uuid.uuid4())
+    queued = celery_task(task, *arguments, **options) if task else None
+    return _enqueue(reporter, name, *arguments, queued=queued, **options)
+
+
 def _stub_celery_tasks(reporter: Reporter, module: Any) -> None:
     def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
-        return _enqueue(reporter, task.name, *arguments, queued=celery_task(task, *arguments, **options), **options)
+        return _enqueue_celery(reporter, task.name, task, arguments, options)
 
     replace_method(module.Task, "apply_async", apply_async)
 
 
 def _stub_celery_apps(reporter: Reporter, module: Any) -> None:
     def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> PendingResult:
-        task = celery.registered(app, name)
-        queued = celery_task(task, *arguments, **options) if task else None
-        return _enqueue(reporter, name, *arguments, queued=queued, **options)
+        return _enqueue_celery(reporter, name, celery.registered(app, name), arguments, options)
 
     replace_method(module.Celery, "send_task", send_task)
 
@@ -114,7 +122,7 @@ def _stub_celery_workflows(reporter: Reporter, canvas: Any) -> None:
 
 def _stub_rq(reporter: Reporter, module: Any) -> None:
     def enqueue_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
-        queued = _queued(job.func_name, rq.call_of, job.func_name, job.args, job.kwargs, job.retries_left)
+        queued = _queued(job.func_name, rq.call_of, job.func_name, job.args, job.kwargs, **rq.state_of(job))
         _enqueue(reporter, job.func_name, job.args, job.kwargs, queued=None if job.instance else queued)
         return job
 
@@ -127,10 +135,11 @@ def _stub_rq(reporter: Reporter, module: Any) -> None:
 
 
 def _stub_dramatiq(reporter: Reporter, module: Any) -> None:
-    def send_with_options(actor: Any, *, args: Any = (), kwargs: Any = None, delay: Any = None, **_: object) -> Any:
-        queued = _queued(actor.actor_name, dramatiq.call_of, actor.actor_name, args, kwargs or {})
-        _enqueue(reporter, actor.actor_name, args, kwargs, queued=None if delay else queued)
-        return actor.message_with_options(args=args, kwargs=kwargs)
+    def send_with_options(actor: Any, *, delay: Any = None, **options: Any) -> Any:
+        message = actor.message_with_options(**options)
+        queued = _queued(actor.actor_name, dramatiq.call_of, message.asdict())
+        _enqueue(reporter, actor.actor_name, message.args, message.kwargs, queued=None if delay else queued)
+        return message
 
     replace_method(module.Actor, "send_with_options", send_with_options)
 
