@@ -53,9 +53,19 @@ def test_the_other_queues_commands_and_functions_follow_their_own_rules(project)
     assert verdicts_of(outcome, "crash") == dict.fromkeys(run_again, ("effect-twice", "harm"))
 
 
+@pytest.mark.slow
+def test_a_retry_gets_the_message_that_its_queue_would_deliver(project):
+    outcome = project("django_workers").run("--fencepost-pairs=0", "test_retries.py")
+    assert len(outcome.examined) == 6
+    assert outcome.symptoms() == {
+        "task lost": {"applied-twice"},
+        "task depot.retried_tasks.returns_retry": {"applied-twice"},
+    }
+
+
 def test_a_task_starts_as_soon_as_it_is_enqueued(project):
     outcome = project("django_workers").run("--fencepost-pairs=0", "--fencepost-only=POST *", "test_views.py")
-    senders = ["celery", "django", "dramatiq", "huey", "mocked", "rq"]
+    senders = ["celery", "django", "dramatiq", "hasty", "huey", "mocked", "rq"]
     assert verdicts_of(outcome, "early_start") == {
         "POST /approve/<int:pk>": ("lost-update", "harm"),
         **{f"POST /ship/{sender}": ("server-error", "exception") for sender in senders},

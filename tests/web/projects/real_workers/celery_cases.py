@@ -69,4 +69,4 @@ def work():
     with app.connection(transport_options={"visibility_timeout": 0}) as connection:  # as if an hour had passed
         connection.default_channel.qos.restore_visible(interval=1)
     signals.worker_ready.connect(lambda sender, **_: sender.timer.call_repeatedly(0.02, feed), weak=False)
-    app.worker_main(["worker", "--concurrency=1", "--without-mingle", "--without-gossip", "--without-heartbeat"])
+    app.Worker(concurrency=1, without_mingle=True, without_gossip=True, without_heartbeat=True).start()

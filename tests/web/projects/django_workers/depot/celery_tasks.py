@@ -102,8 +102,13 @@ def label_parcel(pk):
     billing.label(pk)
 
 
-@app.task(autoretry_for=(Parcel.DoesNotExist,))
+@app.task(autoretry_for=(Parcel.DoesNotExist,), max_retries=1)
 def label_patiently(pk):
+    billing.label(pk)
+
+
+@app.task(autoretry_for=(Parcel.DoesNotExist,), max_retries=1, default_retry_delay=0)
+def label_hastily(pk):
     billing.label(pk)
 
 

@@ -14,6 +14,7 @@ SENDERS = {
     "huey": other_tasks.huey_label,
     "django": other_tasks.django_label.enqueue,
     "patient": celery_tasks.label_patiently.delay,
+    "hasty": celery_tasks.label_hastily.delay,
     "delayed": lambda pk: celery_tasks.label_parcel.apply_async([pk], countdown=60),
     "on_commit": lambda pk: transaction.on_commit(partial(celery_tasks.label_parcel.delay, pk)),
 }
