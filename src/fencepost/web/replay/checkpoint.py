@@ -18,6 +18,7 @@ from fencepost.web.obstacles import Aborted
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import NICENESS, limit_resources, tether
 from fencepost.web.replay.server import ForkServer
+from fencepost.web.replay.threads.lost import LostThreads
 from fencepost.web.units import Unit
 
 DETACH_TIMEOUT_S = 10.0
@@ -35,6 +36,8 @@ class Checkpoint:
     def __init__(self, request: Unit, invariants: Invariants) -> None:
         self._pid = 0
         positions = file_positions()
+        threads = LostThreads()
+        threads.note_running()
         self._channel, theirs = Channel.pair()
         # An exception from a signal handler would let the fork return into the test.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
@@ -42,7 +45,7 @@ class Checkpoint:
             self._pid = _fork_quietly()
             if self._pid == 0:
                 try:
-                    _be_checkpoint(request, invariants, theirs, positions)
+                    _be_checkpoint(request, invariants, theirs, positions, threads)
                 finally:
                     _exit(0)  # run no finalizer
         except OSError:
@@ -100,7 +103,9 @@ def _fork_quietly() -> int:
         return fork()
 
 
-def _be_checkpoint(request: Unit, invariants: Invariants, channel: Channel, positions: Mapping[int, int]) -> None:
+def _be_checkpoint(
+    request: Unit, invariants: Invariants, channel: Channel, positions: Mapping[int, int], threads: LostThreads
+) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
     request_time = time()
@@ -115,7 +120,7 @@ def _be_checkpoint(request: Unit, invariants: Invariants, channel: Channel, posi
     nice(NICENESS)
     limit_resources()
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
-    ForkServer(request, request_time, channel, inherited, invariants).serve()
+    ForkServer(request, request_time, channel, inherited, invariants).serve(threads)
 
 
 def _branch(channel: Channel) -> Channel:

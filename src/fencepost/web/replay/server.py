@@ -37,7 +37,6 @@ from fencepost.web.replay.files.patches import FilePatches
 from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.invariants import Invariants, check
 from fencepost.web.replay.limits import tether
-from fencepost.web.replay.link import Link
 from fencepost.web.replay.locks import share_huey_locks
 from fencepost.web.replay.messages import (
     CreateTables,
@@ -52,6 +51,8 @@ from fencepost.web.replay.redis_clients import relay_redis
 from fencepost.web.replay.sandbox import ReplaySandbox
 from fencepost.web.replay.sleeps import report_sleeps
 from fencepost.web.replay.sockets import exempt_from_patches
+from fencepost.web.replay.threads.lost import LostThreads, keep_pools_in_memory
+from fencepost.web.replay.threads.turns import TurnTakingLink
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
 from fencepost.web.units import Ending, Outcome, Production, Unit
@@ -85,10 +86,10 @@ class ForkServer:
         self._channel = channel
         self._inherited = inherited
         self._invariants = invariants
-        self._link = Link()
         self._sandbox: ReplaySandbox | None = None
+        self._link = TurnTakingLink()
 
-    def serve(self) -> NoReturn:
+    def serve(self, threads: LostThreads) -> NoReturn:
         """Raise ``EOFError`` when the examiner is done."""
         _isolate()
         while True:
@@ -100,7 +101,9 @@ class ForkServer:
                     self._in_fork(attachments, functools.partial(self._create_tables, message))
                 case StartReplay():
                     warmup.load(message.warm_up)
-                    self._in_fork(attachments, functools.partial(self._replay, message))
+                    threads.note_running()
+                    threads.find_pools()
+                    self._in_fork(attachments, functools.partial(self._replay, message, threads))
 
     def _in_fork(self, attachments: Sequence[Channel], function: Callable[[], object]) -> None:
         """Run a function in a new process, and send its result through the channel."""
@@ -160,24 +163,25 @@ class ForkServer:
         self._overlay = Overlay(setup.scratch)
         self._file_patches = FilePatches(self._overlay, link)
         report_sleeps(link, self._file_patches.note_sleep)
+        keep_pools_in_memory()
         remember_hashes()
         warmup.load_django_routes()
 
-    def _replay(self, message: StartReplay) -> Responded | NotExamined:
+    def _replay(self, message: StartReplay, threads: LostThreads) -> Responded | NotExamined:
         watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
         self._overlay.begin()
         if message.checks_invariants:
-            with self._request.application_context():
+            with threads.replaced(self._link), self._request.application_context():
                 violations = check(self._invariants, self._orm)
             return Responded(Outcome(Ending.ACCEPTED, "checked"), watch.loaded(), violations=violations)
         try:
             if message.task is None:
                 with self._as_user(message.translation):
-                    outcome = self._run(self._request)
+                    outcome = self._run(self._request, threads)
             else:
                 with self._request.application_context():
-                    outcome = self._run(_load_task(message.task))
+                    outcome = self._run(_load_task(message.task), threads)
         except NotExamined as obstacle:
             return obstacle
         return Responded(outcome, watch.loaded(), self._file_patches.failure_behind(outcome.error))
@@ -187,13 +191,14 @@ class ForkServer:
             return contextlib.nullcontext()
         return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
-    def _run(self, unit: Unit) -> Outcome:
-        try:
-            outcome = unit.replay(self._production)
-        except NotExamined:
-            raise
-        except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
-            outcome = unit.failure(error)
+    def _run(self, unit: Unit, threads: LostThreads) -> Outcome:
+        with threads.replaced(self._link), self._link.taking_turns():
+            try:
+                outcome = unit.replay(self._production)
+            except NotExamined:
+                raise
+            except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
+                outcome = unit.failure(error)
         self._orm.require_copy()
         return outcome
 
