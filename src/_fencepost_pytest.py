@@ -53,7 +53,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--fencepost-changed",
         metavar="REF",
-        help="examine only the requests that run code which differs from this Git revision",
+        help="examine only the requests that can reach code which differs from this Git revision",
     )
     group.addoption(
         "--fencepost-budget",

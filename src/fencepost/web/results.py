@@ -91,9 +91,9 @@ class Edits:
     functions: set[str] = field(default_factory=set)
     """Those that differ from the revision, as ``file::function``."""
     reached: set[str] = field(default_factory=set)
-    """Those of them that a writing request has run."""
+    """Those of them that a test with a writing request has run."""
     unaffected: set[str] = field(default_factory=set)
-    """The endpoints with a writing request that has run none."""
+    """The endpoints with a writing request whose test cannot reach any."""
     reasons_for_all: set[str] = field(default_factory=set)
     """If there are any, requests were examined whatever they ran."""
 

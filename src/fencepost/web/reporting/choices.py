@@ -48,9 +48,9 @@ def _describe_edits(report: Report) -> str:
     if edits.reasons_for_all:
         later = " from then on" if edits.unaffected else ""
         return f"since {report.options.revision}, {min(edits.reasons_for_all)}, so any request was examined{later}"
-    text = f"only the requests were examined that run code which differs from {report.options.revision}"
+    text = f"only the tests were examined that can reach code which differs from {report.options.revision}"
     if unaffected := edits.unaffected - report.results.endpoints.keys():
         text += f", which leaves out {counted(len(unaffected), 'endpoint')}"
     if unreached := edits.functions - edits.reached:
-        text += f"; no writing request runs {abridged(sorted(unreached), verbose=verbose)}"
+        text += f"; no writing request runs {abridged(sorted(unreached), verbose=verbose)} in its test"
     return text
