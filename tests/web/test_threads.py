@@ -29,3 +29,10 @@ def test_the_work_of_a_thread_is_examined_or_listed(project):
     assert outcome.examined == {*racy, "POST /awaited/correct"}
     lost_updates = [each for each in outcome.report["findings"] if each["symptom"] == "lost-update"]
     assert {name for each in lost_updates for name in each["endpoints"]} == racy
+
+
+@pytest.mark.slow
+def test_a_request_that_only_writes_after_its_response_is_listed(project):
+    outcome = project("django_threads").run("-k", "late")
+    reason = "only writes in another thread, after it has ended; let its test run that work at once"
+    assert obstacles_of(outcome) == {f"POST /late/{name}": [reason] for name in ("executor", "pool", "thread", "queue")}

@@ -23,6 +23,7 @@ from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
+from fencepost.web.recording.handoffs import Handoffs
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.records import RecordedUnit, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
@@ -33,6 +34,8 @@ from fencepost.web.workers import celery, commands, django_tasks, dramatiq, func
 
 MAX_KEPT = 20
 """For one test, without those that are alike. Each checkpoint is a process."""
+
+_WRITES_LATE = "only writes in another thread, after it has ended; let its test run that work at once"
 
 
 class Recorder:
@@ -61,6 +64,7 @@ class Recorder:
         self._lock = threading.Lock()
         self._active: dict[RequestTrace, Unit] = {}
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
+        self._handoffs = Handoffs(self._own_trace.get)
         self._candidates: list[Candidate] = []
         self._ordinals: Counter[str] = Counter()
         self._direct_calls = django_views.DirectCalls(self.record, lambda: self.test_file)
@@ -69,6 +73,7 @@ class Recorder:
     def installed(self) -> Iterator[None]:
         """Hook into the frameworks, the queues, the ORMs and the clients of Redis, whenever they are imported."""
         with contextlib.ExitStack() as stack:
+            stack.enter_context(self._handoffs.followed())
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
             stack.enter_context(when_imported(django_views.MODULE, self._direct_calls.hook))
@@ -100,6 +105,7 @@ class Recorder:
         return candidates
 
     def trace(self, statement: OrmStatement) -> None:
+        self._notice_late_write(statement)
         current = self._current_trace()
         if current is None:
             self._notice_unrecorded_view(statement)
@@ -110,10 +116,19 @@ class Recorder:
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = InternalFailure.of(error)
 
+    def _notice_late_write(self, statement: OrmStatement) -> None:
+        """A unit that has not written by its end has lost its checkpoint, but must not count as one that only reads."""
+        origin = self._handoffs.origin()
+        if origin is None or origin.ended_as is None or origin.writes or getpid() != self._pid:
+            return
+        if _is_write(statement) and self._endpoints.admits(origin.ended_as):
+            result = self.results.endpoint(origin.ended_as)
+            result.writing_requests = max(result.writing_requests, 1)
+            result.add_obstacle(NotExamined(_WRITES_LATE))
+
     def _notice_unrecorded_view(self, statement: OrmStatement) -> None:
         """Without this, the summary would count only the other endpoints, and call them all examined."""
-        is_write = statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))
-        endpoint = self._direct_calls.running_view() if is_write and getpid() == self._pid else None
+        endpoint = self._direct_calls.running_view() if _is_write(statement) and getpid() == self._pid else None
         if endpoint is not None and self._endpoints.admits(endpoint):
             result = self.results.endpoint(endpoint)
             result.writing_requests = max(result.writing_requests, 1)  # its statements do not show where a call ends
@@ -167,6 +182,7 @@ class Recorder:
         with self._lock:
             del self._active[trace]
             try:
+                trace.ended_as = request.endpoint
                 is_kept = self._keep(request, trace, checkpoint)
                 if checkpoint is not None and self._keep_as_follower(request, trace, checkpoint):
                     is_kept = True
@@ -223,7 +239,9 @@ class Recorder:
     def _candidate(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:
             raise trace.obstacle
-        assert trace.orm and trace.snapshot and checkpoint  # noqa: PT018 - or there would be an obstacle
+        if trace.snapshot is None:  # that thread is taking it right now
+            raise NotExamined(_WRITES_LATE)
+        assert trace.orm and checkpoint  # noqa: PT018 - or there would be an obstacle
         outcome = request.outcome
         if outcome is None or outcome.has_failed:
             failure = "fails with a server error" if request.kind is UnitKind.REQUEST else "raises an exception"
@@ -261,3 +279,7 @@ def _is_part_of(unit: Unit, enclosing: Unit) -> bool:
     if unit.kind is UnitKind.TASK:
         return enclosing.kind is UnitKind.TASK and enclosing.endpoint == unit.endpoint
     return unit.kind is not UnitKind.REQUEST or enclosing.kind is UnitKind.REQUEST
+
+
+def _is_write(statement: OrmStatement) -> bool:
+    return statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))

@@ -35,6 +35,8 @@ class RequestTrace:
         """How many units of its test had been kept when it began."""
         self.redis_keys: dict[RedisKey, list[list[object]]] = {}
         """Each as it was before the request first used it."""
+        self.ended_as: str | None = None
+        """The name of the unit, once it has ended."""
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES
