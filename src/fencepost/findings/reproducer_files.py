@@ -3,31 +3,49 @@
 import itertools
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+
+_ORIGIN = "# Origin: "
 
 
 @dataclass(frozen=True)
 class ReproducerFile:
     path: Path
     code: list[str]
+    origin: str = ""
+    """One line from which a later run can tell whether it has looked for the same bug."""
 
 
-def free_path(directory: Path, name: str, others: Iterable[ReproducerFile]) -> Path:
-    """Return the path of a module with about this name, which neither the others nor a file of the user's have."""
-    taken = {file.path.name for file in others}
+def read_origins(directory: Path, prefix: str) -> dict[Path, str]:
+    """Return the reproducers of earlier runs, each with its origin. Up to release 0.7, that is empty."""
+    origins = {}
+    for path in filter(_is_ours, directory.glob(f"{prefix}*.py")):
+        lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
+        origins[path] = next((line.removeprefix(_ORIGIN) for line in lines if line.startswith(_ORIGIN)), "")
+    return origins
+
+
+def free_path(directory: Path, name: str, others: Iterable[ReproducerFile], kept: Collection[Path] = ()) -> Path:
+    """Return the path of a module with about this name, which is not that of another, a kept or a user's file."""
+    taken = {file.path.name for file in others} | {path.name for path in kept}
     paths = (directory / candidate for candidate in _candidate_names(name) if candidate not in taken)
     return next(path for path in paths if not os.path.lexists(path) or _is_ours(path))
 
 
-def replace_reproducers(directory: Path, files: Iterable[ReproducerFile], prefix: str) -> None:
-    """Delete the reproducers of earlier runs, and write these."""
-    for path in directory.glob(f"{prefix}*.py"):
-        if _is_ours(path):
+def replace_reproducers(
+    directory: Path, files: Iterable[ReproducerFile], prefix: str, kept: Collection[Path] = ()
+) -> None:
+    """Delete the reproducers of earlier runs, except those that are kept, and write these."""
+    for path in read_origins(directory, prefix):
+        if path not in kept:
             path.unlink()
     for file in files:
-        file.path.write_text("\n".join([_marker(file.path), *file.code]) + "\n", encoding="utf-8")
+        header = [f"{_marker(file.path)} A later run may delete it, unless you rename it."]
+        if file.origin:
+            header.append(_ORIGIN + file.origin)
+        file.path.write_text("\n".join([*header, *file.code]) + "\n", encoding="utf-8")
 
 
 def _is_ours(path: Path) -> bool:
@@ -38,8 +56,8 @@ def _is_ours(path: Path) -> bool:
 
 
 def _marker(path: Path) -> str:
-    """Return the first line of a reproducer. It holds the name of the file, so that a renamed file is never deleted."""
-    return f"# Fencepost wrote {path.name}. The next run deletes it, unless you rename it."
+    """Return how a reproducer begins. That holds the name of the file, so that a renamed file is never deleted."""
+    return f"# Fencepost wrote {path.name}."
 
 
 def _candidate_names(name: str) -> Iterator[str]:
