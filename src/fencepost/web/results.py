@@ -22,6 +22,8 @@ class Exploration:
     """If it is not complete: all schedules with up to this many preemptions were explored."""
     covers_windows: bool = False
     """Whether a switch was tried between each read and the write that follows it."""
+    has_polled: bool = False
+    """Whether a request was set aside in a loop, because it seemed to wait for the other one."""
 
 
 class Competition(StrEnum):

@@ -79,17 +79,21 @@ class RequestRace:
         self._coverage = Coverage()
         with self._executing():
             self.baseline = self._calibrate(alone)
+        self._has_polled = any(execution.polled for execution in self._serial_executions)
         self._executions = self._search()
 
     @property
     def exploration(self) -> Exploration:
-        coverage = Coverage() if self._coverage.gaps else self._coverage
+        # A loop that was taken for polling may do more than wait, and the schedules in which it goes on were not run.
+        has_gaps = self._has_polled or bool(self._coverage.gaps)
+        coverage = Coverage() if has_gaps else self._coverage
         return Exploration(
             self.scenario,
             runs=self._schedules + len(self._serial_executions),
             is_complete=coverage.complete,
             preemption_bound=coverage.preemption_bound,
-            covers_windows=self._covers_windows and not self._coverage.gaps,
+            covers_windows=self._covers_windows and not has_gaps,
+            has_polled=self._has_polled,
         )
 
     def explore(self, limit: int | None = None) -> list[HarmfulRace]:
@@ -176,6 +180,7 @@ class RequestRace:
         execution = self._executor.run(choose)
         self._schedules += 1
         self._coverage.gaps |= execution.gaps
+        self._has_polled |= execution.polled is not None
         self._recall.add(execution)
         return execution
 

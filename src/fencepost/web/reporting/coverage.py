@@ -94,6 +94,8 @@ def _depth(exploration: Exploration) -> tuple[bool, int, bool]:
 
 
 def _describe_depth(exploration: Exploration) -> str:
+    if exploration.has_polled:
+        return "up to a loop that seems to poll"
     if exploration.is_complete:
         return "completely"
     if exploration.preemption_bound:

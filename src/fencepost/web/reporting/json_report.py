@@ -156,6 +156,7 @@ def _exploration(exploration: Exploration) -> dict[str, Any]:
         "complete": exploration.is_complete,
         "preemption_bound": exploration.preemption_bound,
         "covers_windows": exploration.covers_windows,
+        "polled": exploration.has_polled,
     }
 
 
