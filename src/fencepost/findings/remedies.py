@@ -14,8 +14,10 @@ class _Terms:
     """The words that fill in a text for PostgreSQL. Each ORM has its own."""
 
     lock: str
-    lock_in_transaction: str
-    """For code that has a transaction already."""
+    lock_of_one_table: str
+    """For a query with an outer join, whose nullable side PostgreSQL refuses to lock."""
+    around_lock: str
+    """What follows the lock, unless the code has a transaction already."""
     relative_update: str
     transaction: str
     after_commit: str
@@ -25,15 +27,17 @@ class _Terms:
 _TERMS = {
     POSTGRESQL: _Terms(
         lock="SELECT ... FOR UPDATE",
-        lock_in_transaction="SELECT ... FOR UPDATE",
+        lock_of_one_table="SELECT ... FOR UPDATE OF its table",
+        around_lock="",
         relative_update="an expression such as SET n = n + 1",
         transaction="one transaction, and roll it back on any exception",
         after_commit="after the commit and outside of any retry loop, or pass it an idempotency_key",
         catch_duplicate="catch the error of the constraint",
     ),
     DataLayer.DJANGO: _Terms(
-        lock="select_for_update() inside transaction.atomic()",
-        lock_in_transaction="select_for_update()",
+        lock="select_for_update()",
+        lock_of_one_table='select_for_update(of=["self"])',
+        around_lock=" inside transaction.atomic()",
         relative_update="an F() expression, and save(update_fields=...) for the other columns",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
@@ -41,7 +45,8 @@ _TERMS = {
     ),
     DataLayer.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",
-        lock_in_transaction="select(...).with_for_update()",
+        lock_of_one_table="select(...).with_for_update(of=Model)",
+        around_lock="",
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
@@ -164,13 +169,14 @@ def remedy_for(
     trigger: Trigger = Trigger.NONE,
     effect: str = "the effect",
     has_transaction: bool = False,
+    has_outer_join: bool = False,
 ) -> str:
     """Return the most specific text. There is none for the kinds of whole workers and of contracts."""
     in_a_race = _IN_A_RACE if trigger is Trigger.CONCURRENCY else {}
     storage = POSTGRESQL if layer in _TERMS else layer
     terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
-    if has_transaction:
-        terms = replace(terms, lock=terms.lock_in_transaction)
+    lock = terms.lock_of_one_table if has_outer_join else terms.lock
+    terms = replace(terms, lock=lock if has_transaction else lock + terms.around_lock)
     for texts in (_BY_ANOMALY.get((kind, anomaly), {}), in_a_race.get(kind, {}), _BY_KIND.get(kind, {})):
         if text := texts.get(layer) or texts.get(storage) or texts.get(None):
             return text.format(effect=effect, **asdict(terms))

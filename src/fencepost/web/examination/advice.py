@@ -1,5 +1,7 @@
 """Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
 
+import re
+
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.remedies import remedy_for
@@ -17,6 +19,7 @@ from fencepost.web.records import OrmName
 
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
 _FIXED_BY_LOCK = (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT, Kind.RACE_CONDITION, Kind.LOST_EFFECT)
+_OUTER_JOIN = re.compile(r"\b(LEFT|RIGHT|FULL|OUTER)\s+JOIN\b", re.IGNORECASE)
 
 _RELEASED = "the lock is released before the write; keep the read and the write in one transaction"
 _TOO_LATE = "the lock is taken only after the read; take it first, or read again once you hold it"
@@ -56,6 +59,7 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
         trigger=Trigger.CONCURRENCY,
         effect=f"`{harm.subject}`",
         has_transaction=has_transaction,
+        has_outer_join=bool(window and _OUTER_JOIN.search(window.read.request.text)),
     )
 
 
