@@ -100,6 +100,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("fencepost_exclusive", "patterns of tasks and commands that never run twice at once", type="linelist")
     parser.addini("fencepost_functions", "functions that --fencepost examines like requests, as PATH", type="linelist")
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
+    parser.addini("fencepost_sqlite_only", "production uses SQLite, so a request may fail on PostgreSQL", type="bool")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
 

@@ -37,9 +37,9 @@ _FINDING_TYPES = {
     "test": str,
     "reason": str,
 }
-_UNSUPPORTED_TYPES = {"endpoint": str, "test": str, "reason": str}
+_UNSUPPORTED_TYPES = {"endpoint": str, "obstacles": list, "test": str, "reason": str}
 _GATE_TYPES = {"place": str, "kind": str, "trigger": str, "file": str, "check": str, "reason": str}
-_DEFAULTS = {"note": False, "reason": ""}
+_DEFAULTS = {"note": False, "reason": "", "obstacles": ()}
 _TYPE_NAMES = {str: "a string", bool: "true or false", list: "a list of strings that is not empty"}
 
 
@@ -79,9 +79,11 @@ class AcceptedFinding:
 
 @dataclass(frozen=True, kw_only=True)
 class AcceptedEndpoint:
-    """An endpoint whose stack is not supported, or whose replays time out, get killed, or fail along with most."""
+    """An endpoint that cannot be examined."""
 
     endpoint: str
+    obstacles: tuple[str, ...] = ()
+    """The kinds that are accepted. An entry of release 0.6 or 0.7 has none, and accepts any."""
     test: str
     reason: str = ""
 
@@ -198,7 +200,7 @@ def _finding(table: object) -> AcceptedFinding:
         key=Key(values["place"], values["subject"], _choice(list(Hazard), "hazard", values["hazard"])),
         symptom=Symptom(_choice(list(Symptom), "symptom", values["symptom"])),
         is_note=values["note"],
-        endpoints=tuple(values["endpoints"]),
+        endpoints=values["endpoints"],
         test=values["test"],
         reason=values["reason"],
     )
@@ -213,10 +215,14 @@ def _values(table: object, types: Mapping[str, type]) -> dict[str, Any]:
         raise ValueError("is not a table")  # noqa: TRY004 - it is the text that is invalid
     if unknown := table.keys() - types.keys():
         raise ValueError(f"has the unknown key {min(unknown)!r}")
-    values = {name: table.get(name, _DEFAULTS.get(name)) for name in types}
-    for name, value in values.items():
-        if not _has_type(value, types[name]):
-            raise ValueError(f"needs {name!r}, as {_TYPE_NAMES[types[name]]}")
+    values = {}
+    for name, expected in types.items():
+        if name not in table and name in _DEFAULTS:
+            values[name] = _DEFAULTS[name]
+        elif _has_type(table.get(name), expected):
+            values[name] = tuple(table[name]) if expected is list else table[name]
+        else:
+            raise ValueError(f"needs {name!r}, as {_TYPE_NAMES[expected]}")
     return values
 
 
@@ -238,7 +244,7 @@ def _table(entry: Accepted) -> str:
         lines = [f"{name} = {_string(value)}" for name, value in zip(_GATE_TYPES, values, strict=True)]
         return "\n".join(["[[gate]]", *lines, ""])
     if isinstance(entry, AcceptedEndpoint):
-        lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}"]
+        lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}", *_list("obstacles", entry.obstacles)]
     else:
         lines = [
             "[[finding]]",
@@ -247,13 +253,14 @@ def _table(entry: Accepted) -> str:
             f"hazard = {_string(entry.key.hazard)}",
             f"symptom = {_string(entry.symptom)}",
             *(["note = true"] if entry.is_note else []),
-            f"endpoints = {_array(entry.endpoints)}",
+            *_list("endpoints", entry.endpoints),
         ]
     return "\n".join([*lines, f"test = {_string(entry.test)}", f"reason = {_string(entry.reason)}", ""])
 
 
-def _array(texts: Sequence[str]) -> str:
-    return f"[{', '.join(map(_string, texts))}]"
+def _list(name: str, texts: Sequence[str]) -> list[str]:
+    """Return the line of a list, unless that is empty."""
+    return [f"{name} = [{', '.join(map(_string, texts))}]"] if texts else []
 
 
 def _string(text: str) -> str:

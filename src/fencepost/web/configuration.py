@@ -52,6 +52,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         accepted_path=config.rootpath / config.getini("fencepost_accepted"),
         accept=config.getoption("fencepost_accept"),
         strict=config.getoption("fencepost_strict"),
+        is_sqlite_only=_is_sqlite_only(config),
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},
         endpoints=options.endpoints,
@@ -71,6 +72,13 @@ def scope_of(config: pytest.Config) -> Scope:
         has_whole_files=not is_filtered and not any("::" in argument for argument in config.args),
         is_finished=False,
     )
+
+
+def _is_sqlite_only(config: pytest.Config) -> bool:
+    try:
+        return bool(config.getini("fencepost_sqlite_only"))
+    except (TypeError, ValueError):
+        raise ConfigError("fencepost_sqlite_only must be true or false") from None
 
 
 def _positive(config: pytest.Config, option: str) -> int | None:

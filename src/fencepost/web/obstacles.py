@@ -1,19 +1,42 @@
 """The reasons why a request is not examined, or not in every scenario."""
 
+from enum import Enum, auto
 from typing import Self
 
 from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 
 
+class Tolerance(Enum):
+    """When a run may pass in spite of an obstacle."""
+
+    ALWAYS = auto()
+    IF_EXAMINED = auto()
+    """If its endpoint was examined in another scenario or with another request, or if the user has accepted it."""
+    IF_ACCEPTED = auto()
+    NEVER = auto()
+
+
 class NotExamined(Exception):
     """A request cannot be examined. The message continues the sentence "This endpoint ..."."""
 
+    code = "other"
+    """The name of its kind in the file of accepted findings, which is public."""
+    tolerance = Tolerance.IF_EXAMINED
     remedy = "remove that obstacle, or deselect the tests that have it"
 
 
 class Unsuitable(NotExamined):
     """There is nothing to replay, or no need to. Unlike any other obstacle, this is no failure of a replay."""
+
+    tolerance = Tolerance.ALWAYS
+
+
+class Unreached(Unsuitable):
+    """The run has ended before a request had its first schedule."""
+
+    tolerance = Tolerance.NEVER
+    remedy = "raise --fencepost-max-time"
 
 
 class Unstaged(NotExamined):
@@ -23,21 +46,33 @@ class Unstaged(NotExamined):
 class Mismatch(NotExamined):
     """The copy cannot take the rows of the test, or a replay does not do there what its request did."""
 
+    code = "mismatch"
     remedy = (
         "run the tests on PostgreSQL, and fix what fails there; "
         "if nothing does, look for a caveat about the copy, or for state that is kept outside of the database"
     )
 
 
+class FailsAlone(Mismatch):
+    """A request fails on PostgreSQL without a race or a crash, so it is likely to fail in production, too."""
+
+    code = "fails-alone"
+    tolerance = Tolerance.IF_ACCEPTED
+    remedy = "fix that, or set the ini option fencepost_sqlite_only if production uses SQLite"
+
+
 class Blocked(NotExamined):
     """The sandbox has stopped a replay from reaching something other than the copy."""
 
+    code = "blocked"
     remedy = "mock that call in the test, or list its function in the ini option fencepost_effects"
 
 
 class UnsupportedStack(NotExamined):
     """Fencepost cannot examine any request of this kind, so the run must not pass."""
 
+    code = "unsupported-stack"
+    tolerance = Tolerance.IF_ACCEPTED
     remedy = ""  # if there is one, the message has it
 
     @classmethod
@@ -48,18 +83,22 @@ class UnsupportedStack(NotExamined):
 class WrongTypes(UnsupportedStack):
     """The copy lacks the type of a column that the request may use, so what a replay shows is not to be trusted."""
 
+    code = "wrong-types"
     remedy = "set FENCEPOST_DATABASE to a server that has this type, or give the column one that PostgreSQL has"
 
 
 class Aborted(NotExamined):
     """A process has timed out or was killed. That may depend on the load of the machine, so the run must not pass."""
 
+    code = "aborted"
+    tolerance = Tolerance.IF_ACCEPTED
     remedy = "if the machine is overloaded, lower --fencepost-processes"
 
 
 class InternalFailure(NotExamined):
     """Fencepost itself has failed, so the run must not pass."""
 
+    tolerance = Tolerance.NEVER
     remedy = "please report this"
 
     @classmethod

@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from fencepost.web.findings import Finding, Scenario
-from fencepost.web.obstacles import Aborted, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Mismatch, NotExamined, Tolerance
 from fencepost.web.rules import Rule
 
 
@@ -65,10 +65,11 @@ class EndpointResult:
         """It may be only partly, if it has obstacles."""
         return bool(self.examined_requests or self.explorations)
 
-    @property
-    def needs_acceptance(self) -> bool:
-        """Whether the run can pass only if the endpoint is in the file of accepted findings."""
-        return any(isinstance(obstacle, UnsupportedStack | Aborted) for obstacle in self.obstacles)
+    def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
+        """Return the obstacles that keep a run from passing, as long as the user has not accepted them."""
+        tolerated = {Tolerance.ALWAYS, Tolerance.IF_EXAMINED} if self.is_examined else {Tolerance.ALWAYS}
+        blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
+        return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
 
     def add(self, other: "EndpointResult") -> None:
         self.writing_requests += other.writing_requests
@@ -157,6 +158,10 @@ class Results:
     @property
     def is_complete(self) -> bool:
         return not self.unfinished and not self.failures
+
+    @property
+    def has_examined(self) -> bool:
+        return any(endpoint.is_examined for endpoint in self.endpoints.values())
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())

@@ -13,7 +13,7 @@ from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
 from fencepost.web.findings import FormerIdentity, Scenario
-from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of
 from fencepost.web.results import EndpointResult, Results
@@ -219,18 +219,26 @@ def test_an_unsupported_endpoint_can_be_accepted_until_it_is_examined():
     assert accept(results).status.exit_status == 0
     supported = results_of(endpoints={"PUT /report": examined()})
     accept(supported, whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False))
-    assert read_accepted(FILE) == [AcceptedEndpoint(endpoint="PUT /report", test=TEST)]
+    assert read_accepted(FILE) == [
+        AcceptedEndpoint(endpoint="PUT /report", obstacles=("unsupported-stack",), test=TEST)
+    ]
     accept(supported)
     assert read_accepted(FILE) == []
 
 
 def test_if_most_replays_fail_their_endpoints_can_be_accepted():
     failing = {name: blocked(Blocked("writes a file")) for name in ("PUT /a", "PUT /b")}
-    assert accept(results_of(endpoints={"PUT /a": failing["PUT /a"]})).entries == []
     report = accept(results_of(endpoints=failing))
     assert [entry.endpoint for entry in report.entries] == ["PUT /a", "PUT /b"]
     assert report.status.exit_status == 0
     assert report_of(Results(2, failing), report.entries).status.exit_status == 2
+
+
+def test_an_accepted_obstacle_hides_none_of_another_kind():
+    entries = accept(results_of(endpoints=UNSUPPORTED)).entries
+    results = results_of(endpoints={"PUT /report": blocked(FailsAlone("raises"))})
+    assert report_of(results, entries).status.exit_status == 2
+    assert [entry.obstacles for entry in accept(results).entries] == [("fails-alone", "unsupported-stack")]
 
 
 def test_a_stack_that_is_wholly_unsupported_cannot_be_accepted():

@@ -75,8 +75,8 @@ def test_a_lost_server_comes_before_what_it_has_caused():
     ],
     ids=["half", "nothing to replay", "partly examined"],
 )
-def test_fewer_failures_let_the_run_pass(endpoints):
-    assert report_of(results_of(endpoints=endpoints)).status.exit_status == 0
+def test_fewer_failures_leave_the_status_to_the_findings(endpoints):
+    assert report_of(results_of(race(), endpoints=endpoints)).status.exit_status == 1
 
 
 def test_endpoints_without_replays_do_not_outvote_the_failures():

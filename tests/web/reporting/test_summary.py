@@ -124,7 +124,7 @@ def test_the_summary_says_what_was_not_examined_and_why():
     endpoints = {f"POST /search{number}": EndpointResult() for number in range(6)} | {
         "GET /page": EndpointResult(writing_requests=3),
         "POST /logout": EndpointResult(writes_sessions=True),
-        "POST /upload": blocked(NotExamined("writes a file")),
+        "POST /upload": blocked(Unsuitable("changes no rows")),
         "POST /pay": replace(examined(NotExamined("starts a process")), explorations=[bounded]),
     }
     results = results_of(endpoints=endpoints, caveats={"the copy has no triggers"})
@@ -132,7 +132,7 @@ def test_the_summary_says_what_was_not_examined_and_why():
     assert text_of(report) == (
         """\
 not examined:
-  - writes a file: POST /upload
+  - changes no rows: POST /upload
   - only writes through code that was examined with another endpoint: GET /page
   - only writes the session table, which is not checked: POST /logout
   - does not write to the database in any test: POST /search0, POST /search1, POST /search2 and 3 more

@@ -10,7 +10,7 @@ from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_guesses
 from fencepost.web.examination.testbed import RequestRun, Testbed
-from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable, WrongTypes
+from fencepost.web.obstacles import FailsAlone, Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.options import Declarations
 from fencepost.web.records import TableRows
 from fencepost.web.replay.messages import EffectKind
@@ -62,17 +62,19 @@ def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     response = alone.results[0].response
     code = part.replayer.recording.code
     if response is not None and response.error:
-        return Mismatch(f"fails when it is replayed on PostgreSQL ({response.error})")
+        return _failure(response.error)
     if response is not None and response.code != code:
-        return Mismatch(f"{response.says(code)} in its test, but {response.code} when it is replayed on PostgreSQL")
+        kind = FailsAlone if response.has_failed else Mismatch
+        difference = f"{response.says(code)} in its test, but {response.code} when it is replayed on PostgreSQL"
+        return _caught_failure(alone) or kind(difference)
     # A refusal may have the same code, and still write a session or a log.
     tables = part.replayer.recording.written_tables
     # If no row has changed, there is no telling which tables a MERGE or a statement with a trigger has tried to write.
     is_undecided = not alone.observation.changed_tables and any(each.effects.is_opaque for each in alone.statements)
     if tables and tables.isdisjoint(_written_tables(alone)) and not is_undecided:
-        return _unwritten(tables)
+        return _caught_failure(alone) or _unwritten(tables)
     if not alone.observation.changed_tables:  # it has executed the writes of its test, as to save a row unchanged
-        return Unsuitable("changes no rows when it is replayed on PostgreSQL")
+        return _caught_failure(alone) or Unsuitable("changes no rows when it is replayed on PostgreSQL")
     return None
 
 
@@ -86,7 +88,9 @@ def omission_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
         name for name, table in recording.snapshot.tables.items() if contents.get(name) and not table.rows
     }
     tables = recording.written_tables - _written_tables(alone) - created_beforehand
-    return _unwritten(tables) if tables else None
+    if not tables:
+        return None
+    return _caught_failure(alone) or _unwritten(tables)
 
 
 def wrong_types_of(alone: RequestRun, copy: Copy) -> WrongTypes | None:
@@ -102,6 +106,18 @@ def _written_tables(run: RequestRun) -> set[str]:
     """A statement may change no row, and a row may be changed by a statement that cannot be analyzed."""
     named = {table for statement in run.statements for table in statement.effects.written_tables}
     return named | set(run.observation.changed_tables)
+
+
+def _caught_failure(alone: RequestRun) -> FailsAlone | None:
+    """Return the error of a statement that the application has caught. A refusal, as of a duplicate, is not one."""
+    for statement in alone.statements:
+        if statement.response.error and not statement.response.refusal:
+            return _failure(statement.response.error)
+    return None
+
+
+def _failure(error: str) -> FailsAlone:
+    return FailsAlone(f"fails when it is replayed on PostgreSQL ({error})")
 
 
 def _unwritten(tables: Collection[str]) -> NotExamined:

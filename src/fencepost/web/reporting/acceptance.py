@@ -6,7 +6,7 @@ that *former key*, or an upgrade would fail the run. It stops doing so once its 
 finding, and ``--fencepost-accept`` replaces it with one entry for each function.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -22,12 +22,12 @@ from fencepost.findings.accepted import (
 )
 from fencepost.findings.kinds import Symptom
 from fencepost.web.findings import Finding
+from fencepost.web.obstacles import NotExamined, Tolerance
 from fencepost.web.records import without_operation
-from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import former_key_of, key_of
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import Results, pair_of
+from fencepost.web.results import EndpointResult, Results, pair_of
 from fencepost.web.rules import Rule
 
 
@@ -37,7 +37,8 @@ def read_entries(path: Path) -> list[PluginEntry]:
 
 
 class Acceptance:
-    def __init__(self, entries: Iterable[PluginEntry], results: Results, scope: Scope) -> None:
+    def __init__(self, entries: Iterable[PluginEntry], results: Results, scope: Scope, *, is_sqlite_only: bool) -> None:
+        self._is_sqlite_only = is_sqlite_only
         self._entries = {identity(entry): entry for entry in entries}
         self._results = results
         self._scope = scope
@@ -68,8 +69,14 @@ class Acceptance:
             return False
         return self.accepts(finding) and not _names_endpoint_of(entry, finding)
 
-    def accepts_endpoint(self, endpoint: str) -> bool:
-        return not self._entries.keys().isdisjoint(_names_of(endpoint))
+    def blocked_endpoints(self) -> dict[str, EndpointResult]:
+        """Return those that keep the run from passing, each with only the obstacles that do."""
+        blocked = {}
+        for name, endpoint in self._results.endpoints.items():
+            blockers = endpoint.blockers(is_sqlite_only=self._is_sqlite_only)
+            if new := [obstacle for obstacle in blockers if not self._accepts_obstacle(name, obstacle)]:
+                blocked[name] = replace(endpoint, obstacles=new)
+        return blocked
 
     def stale_entries(self) -> list[PluginEntry]:
         if not (self._scope.is_finished and self._results.is_complete):
@@ -88,18 +95,25 @@ class Acceptance:
             is_moving_note = earlier is not None and earlier.is_note and earlier.key != key
             if (finding.is_harmful or with_notes or is_moving_note) and not self._is_up_to_date(finding, stale):
                 entries[key] = self._entry_for(finding, stale)
-        for name in self._endpoints_to_accept():
-            test = self._results.endpoints[name].test_to_accept
-            entries.setdefault(one_line(name), AcceptedEndpoint(endpoint=one_line(name), test=one_line(test)))
+        entries.update((entry.endpoint, entry) for entry in self._entries_for_endpoints())
         return list(entries.values())
 
-    def _endpoints_to_accept(self) -> list[str]:
-        endpoints = self._results.endpoints
-        if not any(endpoint.is_examined for endpoint in endpoints.values()):
-            return []  # the run fails in any case
-        names = [name for name, endpoint in endpoints.items() if endpoint.needs_acceptance]
-        breakdown = find_breakdown(endpoints, {*names, *filter(self.accepts_endpoint, endpoints)})
-        return names + breakdown.endpoints if breakdown else names
+    def _entries_for_endpoints(self) -> Iterator[AcceptedEndpoint]:
+        for name, endpoint in self.blocked_endpoints().items():
+            entry = self._entries.get(one_line(name))
+            if not isinstance(entry, AcceptedEndpoint):
+                entry = AcceptedEndpoint(endpoint=one_line(name), test=one_line(endpoint.test_to_accept))
+            if codes := {obstacle.code for obstacle in endpoint.obstacles if self._is_acceptable(obstacle)}:
+                yield replace(entry, obstacles=tuple(sorted(codes.union(entry.obstacles))))
+
+    def _accepts_obstacle(self, endpoint: str, obstacle: NotExamined) -> bool:
+        entries = [each for each in map(self._entries.get, _names_of(endpoint)) if isinstance(each, AcceptedEndpoint)]
+        is_listed = any(obstacle.code in entry.obstacles or not entry.obstacles for entry in entries)
+        return is_listed and self._is_acceptable(obstacle)
+
+    def _is_acceptable(self, obstacle: NotExamined) -> bool:
+        """A run that has examined nothing fails in any case, and its obstacles say why."""
+        return obstacle.tolerance is not Tolerance.NEVER and self._results.has_examined
 
     def _may_have_former_key(self, entry: AcceptedFinding) -> bool:
         """The file does not say which release has written an entry, but the findings at its endpoints do."""

@@ -1,4 +1,7 @@
-"""Tells whether so much has failed that a run says little about the project, and what the main cause is."""
+"""Tells whether so much has failed that a run says little about the project, and what the main cause is.
+
+Such a run would not pass anyway. A breakdown only puts its cause before the findings, which are then in doubt.
+"""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -23,12 +26,11 @@ class Breakdown:
     """The endpoints that have met this very obstacle."""
 
 
-def find_breakdown(endpoints: Endpoints, accepted: set[str]) -> Breakdown | None:
-    """Wrong types come first, since they may be why replays fail."""
-    new = {name: endpoint for name, endpoint in endpoints.items() if name not in accepted}
-    if mistyped := {name: endpoint for name, endpoint in new.items() if WrongTypes in map(type, endpoint.obstacles)}:
+def find_breakdown(endpoints: Endpoints, blocked: Endpoints) -> Breakdown | None:
+    """Return the breakdown among the blocked endpoints. Wrong types come first, since they may be why replays fail."""
+    if mistyped := {name: each for name, each in blocked.items() if WrongTypes in map(type, each.obstacles)}:
         return _breakdown(mistyped, WrongTypes)
-    failed = {name: endpoint for name, endpoint in new.items() if has_failed(endpoint)}
+    failed = {name: endpoint for name, endpoint in blocked.items() if has_failed(endpoint)}
     if 2 * len(failed) > count_replayed(endpoints):
         return _breakdown(failed, _most_common_kind(failed))
     return None

@@ -8,7 +8,8 @@ import pytest
 from fencepost.base.patching import patched
 from fencepost.base.text import counted
 from fencepost.findings.display import Display
-from fencepost.web.reporting.report import Report, Status
+from fencepost.web.reporting.report import Report
+from fencepost.web.reporting.verdict import Status
 
 
 class _Stream:

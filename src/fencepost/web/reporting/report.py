@@ -1,9 +1,8 @@
-"""Everything that the reports say about a run, and its exit status."""
+"""Everything that the reports say about a run."""
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
 from functools import cached_property
 from pathlib import Path
 
@@ -12,31 +11,18 @@ from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.web.findings import Finding
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
+from fencepost.web.obstacles import Tolerance, Unreached, WrongTypes
 from fencepost.web.options import EndpointFilter
 from fencepost.web.reporting.acceptance import Acceptance
-from fencepost.web.reporting.breakdown import Breakdown, count_replayed, find_breakdown
+from fencepost.web.reporting.breakdown import Breakdown, count_replayed
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.regression_files import regression_files
 from fencepost.web.reporting.scope import Scope
+from fencepost.web.reporting.verdict import Doubt, Status, Verdict
 from fencepost.web.results import Results
 
 MAX_NAMES = 3
-
-_ADVICE_AFTER_ABORT = f"{Aborted.remedy}; if this happens every time, use --fencepost-accept"
-
-
-class Status(StrEnum):
-    """The values are public."""
-
-    PASSED = "passed"
-    FAILED = "failed"
-    UNKNOWN = "unknown"
-
-    @property
-    def exit_status(self) -> int:
-        return {Status.PASSED: 0, Status.FAILED: 1, Status.UNKNOWN: 2}[self]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,6 +32,7 @@ class ReportOptions:
     accept: bool = False
     strict: bool = False
     verbose: bool = False
+    is_sqlite_only: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
     """The production settings, as they may be shown."""
     arguments: Sequence[str] = ()
@@ -73,7 +60,7 @@ class Report:
 
     @cached_property
     def acceptance(self) -> Acceptance:
-        return Acceptance(self.entries, self.results, self.scope)
+        return Acceptance(self.entries, self.results, self.scope, is_sqlite_only=self.options.is_sqlite_only)
 
     @cached_property
     def coverage(self) -> Coverage:
@@ -108,39 +95,46 @@ class Report:
     def is_complete(self) -> bool:
         return self.scope.is_finished and self.results.is_complete
 
+    @cached_property
+    def verdict(self) -> Verdict:
+        return Verdict(
+            results=self.results,
+            scope=self.scope,
+            has_new_findings=bool(self.failing),
+            blocked=self.acceptance.blocked_endpoints(),
+            errors=self.errors,
+        )
+
     @property
     def status(self) -> Status:
-        if self.failing and not self.breakdown:
-            return Status.FAILED
-        return Status.UNKNOWN if self.problems else Status.PASSED
+        return self.verdict.status
 
-    @cached_property
+    @property
     def breakdown(self) -> Breakdown | None:
-        if self._was_interrupted:
-            return None  # it is not known how the other replays would have gone
-        endpoints = self.results.endpoints
-        accepted = set(filter(self.acceptance.accepts_endpoint, endpoints)) if self.coverage.examined else set()
-        return find_breakdown(endpoints, accepted)
+        return self.verdict.breakdown
+
+    @property
+    def can_accept_endpoints(self) -> bool:
+        obstacles = [obstacle for endpoint in self.verdict.blocked.values() for obstacle in endpoint.obstacles]
+        is_acceptable = any(obstacle.tolerance is not Tolerance.NEVER for obstacle in obstacles)
+        return is_acceptable and self.is_complete and self.results.has_examined
 
     @cached_property
     def problems(self) -> list[str]:
-        """Why the run cannot pass, even without a finding. The cause of a breakdown comes first."""
+        """The doubts of the verdict in words. One that follows from an earlier one is left out."""
+        verdict = self.verdict
         problems = [*self.results.failures]
         if self.breakdown:
-            problems.append(self._describe(self.breakdown))  # a failure, such as a lost server, is the deeper cause
+            problems.append(self._describe(self.breakdown))
         problems += self.errors
-        for name, example in sorted(self.results.excused_invariants.items()):
-            if name not in self.results.checked_invariants:
-                problems.append(
-                    f"the invariant {name} was never checked, since it fails even without a race: {example}"
-                )
-        if self._was_interrupted:
+        for name in verdict.unchecked_invariants:
+            example = self.results.excused_invariants[name]
+            problems.append(f"the invariant {name} was never checked, since it fails even without a race: {example}")
+        if Doubt.INTERRUPTED in verdict.doubts:
             problems.append(self._incomplete())
-        for obstacle, names in self._further_obstacles(InternalFailure).items():
-            problems.append(f"{_subject(names)} {obstacle}; {InternalFailure.remedy}")
-        problems += self._unaccepted(UnsupportedStack, "to let the run pass without it, use --fencepost-accept")
-        problems += self._unaccepted(Aborted, _ADVICE_AFTER_ABORT)
-        if not self.coverage.examined and not problems and not self._is_unaffected:
+        else:
+            problems += self._describe_blocked()
+        if Doubt.NOTHING_EXAMINED in verdict.doubts and not problems:
             problems.append(f"nothing was examined: {self._why_nothing()}")
         return problems
 
@@ -151,17 +145,6 @@ class Report:
         if not finding.is_harmful:
             command.append("--fencepost-strict" if self.options.strict else "-v")
         return shlex.join([*command, *tests])
-
-    @property
-    def _is_unaffected(self) -> bool:
-        """Whether there were requests that write, but none of them ran changed code."""
-        endpoints = self.results.endpoints.values()
-        return bool(self.results.edits.unaffected) and not any(each.writing_requests for each in endpoints)
-
-    @property
-    def _was_interrupted(self) -> bool:
-        """A limit on the time does not count. Like the budget, it is the user's choice of how far to look."""
-        return not self.scope.is_finished or (self.results.unfinished > 0 and not self.results.is_out_of_time)
 
     @property
     def _new(self) -> list[Cause]:
@@ -187,21 +170,17 @@ class Report:
         cause = f"{extent}{link} {_subject(breakdown.examples)} {breakdown.obstacle}"
         return f"{cause}; {breakdown.kind.remedy}" if breakdown.kind.remedy else cause
 
-    def _further_obstacles(self, kind: type[NotExamined]) -> dict[str, list[str]]:
-        """Leave out the one that the breakdown names."""
-        obstacles = by_obstacle(self.results.endpoints, kind)
-        if self.breakdown:
-            obstacles.pop(self.breakdown.obstacle, None)
-        return obstacles
-
-    def _unaccepted(self, kind: type[NotExamined], advice: str) -> list[str]:
-        problems = []
-        for obstacle, names in self._further_obstacles(kind).items():
-            if not self.coverage.examined:
-                problems.append(f"nothing was examined: {_subject(names)} {obstacle}")
-            elif new := [name for name in names if not self.acceptance.accepts_endpoint(name)]:
-                problems.append(f"{_subject(new)} {obstacle}; {advice}")
-        return problems
+    def _describe_blocked(self) -> Iterator[str]:
+        blocked = self.verdict.blocked
+        kinds = {str(obstacle): type(obstacle) for endpoint in blocked.values() for obstacle in endpoint.obstacles}
+        for obstacle, names in by_obstacle(blocked).items():
+            kind = kinds[obstacle]
+            if self.breakdown and kind is self.breakdown.kind:
+                continue
+            if kind is Unreached and not self.results.has_examined:
+                continue
+            problem = f"{_subject(names)} {obstacle}"
+            yield f"{problem}; {kind.remedy}" if kind.remedy else problem
 
     def _why_nothing(self) -> str:
         results = self.results

@@ -160,8 +160,8 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
         lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME)))
     if report.update:
         lines += row("accepted", report.update)
-    elif report.breakdown and coverage.examined:
-        lines += row("help", "fix the error at the top, or accept the endpoints concerned with --fencepost-accept")
+    elif report.can_accept_endpoints:
+        lines += row("help", "fix the errors, accept them with --fencepost-accept, or use --fencepost-exclude")
     elif report.failing and report.is_complete and not options.accept:
         lines += row("help", "fix the findings, or accept them with --fencepost-accept")
     return lines
