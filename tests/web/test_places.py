@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from fencepost.findings.accepted import read_accepted
 from tests.web.conftest import PROJECTS, Project
 
 ENTRY_AT_OVERRIDE = """\
@@ -84,6 +85,6 @@ def test_an_entry_of_the_previous_release_still_applies_and_is_moved(project):
     outcome = library.run("-k", "through_setter")
     assert (outcome.exit_status, outcome.report["stale"]) == (0, [])
     library.run("-k", "through_setter", "--fencepost-accept")
-    assert file.read_text().endswith(
-        "\n\n" + ENTRY_AT_OVERRIDE.replace("models.py::Tidy.save", "views.py::through_setter")
-    )
+    assert ENTRY_AT_OVERRIDE in file.read_text()  # it may accept findings of the other tests
+    moved = read_accepted(file)[-1]
+    assert (moved.key.place, moved.reason) == ("library/views.py::through_setter", "fines are waived")

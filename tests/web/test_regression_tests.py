@@ -53,6 +53,7 @@ def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
 
 def finding(endpoint="POST /buy", *, rule=Rule.HARM):
     return Finding(
+        affects=frozenset({"response"}),
         symptom=Symptom.LOST_UPDATE,
         scenario=Scenario.DOUBLE_SUBMIT,
         subject="product",

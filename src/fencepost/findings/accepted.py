@@ -24,7 +24,7 @@ HEADER = """\
 # What `pytest --fencepost` and `fencepost gate` know about, and do not fail for. Commit this file.
 # `--fencepost-accept` and `--accept` add new findings and remove stale ones. They keep each `reason`, but no comments.
 # A [[gate]] applies to its file, place, kind and trigger.
-# A [[finding]] applies to its place, subject and hazard, as long as the symptom gets no worse.
+# A [[finding]] applies to its place, subject and hazard, as long as it gets no worse and affects nothing more.
 """
 
 _FINDING_TYPES = {
@@ -33,14 +33,18 @@ _FINDING_TYPES = {
     "hazard": str,
     "symptom": str,
     "note": bool,
+    "affects": list,
     "endpoints": list,
+    "pair": bool,
+    "budget": int,
     "test": str,
+    "other_tests": list,
     "reason": str,
 }
 _UNSUPPORTED_TYPES = {"endpoint": str, "obstacles": list, "test": str, "reason": str}
 _GATE_TYPES = {"place": str, "kind": str, "trigger": str, "file": str, "check": str, "reason": str}
-_DEFAULTS = {"note": False, "reason": "", "obstacles": ()}
-_TYPE_NAMES = {str: "a string", bool: "true or false", list: "a list of strings that is not empty"}
+_DEFAULTS = {"note": False, "reason": "", "obstacles": (), "affects": (), "pair": False, "budget": 0, "other_tests": ()}
+_TYPE_NAMES = {str: "a string", int: "a number", bool: "true or false", list: "a list of strings that is not empty"}
 
 
 class Hazard(StrEnum):
@@ -66,14 +70,25 @@ def place_of(location: Location, root: Path) -> str:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Sighting:
+    """Where and how the plugin has seen a finding. That tells whether a later run has looked for it."""
+
+    endpoints: tuple[str, ...]
+    tests: tuple[str, ...]
+    is_pair: bool = False
+    budget: int = 0
+    """That of ``--fencepost-budget``, or 0 for the default."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class AcceptedFinding:
     key: Key
     symptom: Symptom
     """The worst one that is accepted."""
     is_note: bool = False
-    endpoints: tuple[str, ...]
-    test: str
-    """With the endpoints, this tells whether a run has looked for the finding."""
+    affects: tuple[str, ...] = ()
+    """The columns and the like that may be wrong. An entry of release 0.6 or 0.7 has none, and accepts any."""
+    sighting: Sighting
     reason: str = ""
 
 
@@ -88,8 +103,8 @@ class AcceptedEndpoint:
     reason: str = ""
 
     @property
-    def endpoints(self) -> tuple[str, ...]:
-        return (self.endpoint,)
+    def sighting(self) -> Sighting:
+        return Sighting(endpoints=(self.endpoint,), tests=(self.test,))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -196,12 +211,18 @@ def _gate_finding(table: object) -> AcceptedGateFinding:
 
 def _finding(table: object) -> AcceptedFinding:
     values = _values(table, _FINDING_TYPES)
+    is_old_pair = not values["affects"] and len(values["endpoints"]) > 1
     return AcceptedFinding(
         key=Key(values["place"], values["subject"], _choice(list(Hazard), "hazard", values["hazard"])),
         symptom=Symptom(_choice(list(Symptom), "symptom", values["symptom"])),
         is_note=values["note"],
-        endpoints=values["endpoints"],
-        test=values["test"],
+        affects=values["affects"],
+        sighting=Sighting(
+            endpoints=values["endpoints"],
+            tests=(values["test"], *values["other_tests"]),
+            is_pair=values["pair"] or is_old_pair,
+            budget=values["budget"],
+        ),
         reason=values["reason"],
     )
 
@@ -253,9 +274,14 @@ def _table(entry: Accepted) -> str:
             f"hazard = {_string(entry.key.hazard)}",
             f"symptom = {_string(entry.symptom)}",
             *(["note = true"] if entry.is_note else []),
-            *_list("endpoints", entry.endpoints),
+            *_list("affects", entry.affects),
+            *_list("endpoints", entry.sighting.endpoints),
+            *(["pair = true"] if entry.sighting.is_pair else []),
+            *([f"budget = {entry.sighting.budget:d}"] if entry.sighting.budget else []),
         ]
-    return "\n".join([*lines, f"test = {_string(entry.test)}", f"reason = {_string(entry.reason)}", ""])
+    test, *other_tests = entry.sighting.tests
+    lines += [f"test = {_string(test)}", *_list("other_tests", other_tests)]
+    return "\n".join([*lines, f"reason = {_string(entry.reason)}", ""])
 
 
 def _list(name: str, texts: Sequence[str]) -> list[str]:

@@ -10,6 +10,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host import usable_cpus
 from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.web.options import Budget, Declarations, EndpointFilter, Options, parse_effects, parse_functions
+from fencepost.web.reporting.reach import Effort
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.settings import add_secret_settings, parse_settings, shown_value
@@ -22,10 +23,9 @@ _FILTERS = ("keyword", "markexpr", "deselect", "lf", "stepwise")
 def options_of(config: pytest.Config) -> Options:
     settings = parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")])
     add_secret_settings(settings)
-    budget = _positive(config, "--fencepost-budget")
     return Options(
         processes=_positive(config, "--fencepost-processes") or usable_cpus(),
-        budget=Budget(budget, budget) if budget else Budget(),
+        budget=Budget.of(_budget(config)),
         max_pairs=_max_pairs(config),
         max_time_s=_max_time(config),
         endpoints=EndpointFilter(
@@ -56,6 +56,11 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},
         endpoints=options.endpoints,
+        effort=Effort(
+            budget=_budget(config),
+            has_pairs=options.max_pairs != 0,
+            has_all_endpoints=not (options.endpoints.only or config.getoption("fencepost_exclude")),
+        ),
         functions=options.functions,
         revision=config.getoption("fencepost_changed"),
         arguments=list(_arguments_for_rerun(config)),
@@ -66,9 +71,10 @@ def scope_of(config: pytest.Config) -> Scope:
     """Return what is known before any test has run."""
     is_filtered = any(config.getoption(name, default=None) for name in _FILTERS)
     has_root = any(config.invocation_params.dir / argument == config.rootpath for argument in config.args)
+    is_ignoring = any(str(argument).startswith("--ignore") for argument in config.invocation_params.args)
     return Scope(
         root=config.rootpath,
-        has_all_files=has_root or config.args_source is config.ArgsSource.TESTPATHS,
+        has_all_files=(has_root or config.args_source is config.ArgsSource.TESTPATHS) and not is_ignoring,
         has_whole_files=not is_filtered and not any("::" in argument for argument in config.args),
         is_finished=False,
     )
@@ -86,6 +92,10 @@ def _positive(config: pytest.Config, option: str) -> int | None:
     if value is not None and value < 1:
         raise ConfigError(f"{option} must be at least 1")
     return value
+
+
+def _budget(config: pytest.Config) -> int:
+    return _positive(config, "--fencepost-budget") or 0
 
 
 def _max_pairs(config: pytest.Config) -> int | None:

@@ -40,6 +40,8 @@ class Finding:
     scenario: Scenario
     subject: str
     """The table or the effect that is wrong."""
+    affects: frozenset[str]
+    """What tells two bugs at one place apart, and is never empty: columns, tables, an invariant or the response."""
     rule: Rule
     endpoints: Sequence[str]
     """That of the request, and for ``Scenario.PAIR`` also that of the other one."""

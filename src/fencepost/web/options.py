@@ -5,13 +5,14 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from typing import Self
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.records import RecordedUnit, without_operation
 from fencepost.web.units import Delivery
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, order=True)
 class Budget:
     """These are counts, so that a run can be repeated. The serial orders are not included."""
 
@@ -19,6 +20,14 @@ class Budget:
     """The most schedules of one race, and the most crash points of one request."""
     systematic: int = 4
     """Once each window has had its schedule, the search goes on only until this many have run. It seldom finds more."""
+
+    @classmethod
+    def of(cls, count: int) -> Self:
+        """Return that of ``--fencepost-budget``, or the default for 0."""
+        return cls(count, count) if count else cls()
+
+    def includes(self, other: Self) -> bool:
+        return self.total >= other.total and self.systematic >= other.systematic
 
 
 @dataclass(frozen=True, kw_only=True)

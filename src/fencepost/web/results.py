@@ -147,6 +147,7 @@ class Results:
     failures: list[str] = field(default_factory=list)
     """Failures of Fencepost itself that concern no single endpoint."""
     has_deselected_tests: bool = False
+    has_failed_tests: bool = False
     excluded: set[str] = field(default_factory=set)
     """The endpoints that the user does not want examined. They are not among the others."""
     edits: Edits = field(default_factory=Edits)
@@ -182,6 +183,7 @@ class Results:
         self.is_out_of_time |= other.is_out_of_time
         self.failures += [failure for failure in other.failures if failure not in self.failures]
         self.has_deselected_tests |= other.has_deselected_tests
+        self.has_failed_tests |= other.has_failed_tests
         self.excluded |= other.excluded
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)

@@ -36,6 +36,7 @@ def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int
         symptom=symptom,
         scenario=Scenario.DOUBLE_SUBMIT,
         subject="product",
+        affects=frozenset({"product.stock"}),
         rule=Rule.HARM if symptom.is_harmful else Rule.NO_LASTING_HARM,
         endpoints=[f"POST /{name}"],
         test=TEST,

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.findings.accepted import AcceptedEndpoint, parse, read_accepted, render, write_accepted
+from fencepost.findings.accepted import AcceptedEndpoint, Sighting, parse, read_accepted, render, write_accepted
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
@@ -42,6 +42,7 @@ place = "shop/views.py::buy"
 subject = "product"
 hazard = "race"
 symptom = "lost-update"
+affects = ["product.stock"]
 endpoints = ["POST /buy"]
 test = "test_shop.py::test_buy"
 reason = ""
@@ -52,8 +53,12 @@ def accept(results, scope=None, **options):
     return accept_findings(report_of(results, scope=scope, **options))
 
 
-def with_reason(*findings):
-    write_accepted(FILE, [replace(entry, reason="only a statistic") for entry in accepting(*findings)])
+def of_release_0_6(*findings):
+    return [replace(entry, affects=()) for entry in accepting(*findings)]
+
+
+def with_reason(*findings, **changes):
+    write_accepted(FILE, [replace(entry, reason="only a statistic", **changes) for entry in accepting(*findings)])
 
 
 def test_accepting_writes_the_findings_but_not_the_notes_and_passes():
@@ -95,6 +100,9 @@ def test_a_finding_without_a_location_has_its_endpoint_as_its_place():
         (race(symptom=Symptom.ACCEPTED_TWICE, rule=Rule.REPETITION), race()),
         (race(), race(subject="voucher")),
         (race(), race("sell")),
+        (race(), race(affects=frozenset({"product.price"}))),
+        (race(), race(symptom=Symptom.HALF_DONE, affects=frozenset({"product.stock", "voucher"}))),
+        (race(symptom=Symptom.DUPLICATE_ROWS), race(symptom=Symptom.DUPLICATE_ROWS, rule=Rule.CHECKED_DUPLICATE)),
         (race(symptom=Symptom.BROKEN), crash("buy")),
     ],
 )
@@ -118,17 +126,43 @@ def test_a_worse_symptom_is_explained_and_keeps_the_reason():
     assert [(each.symptom, each.reason) for each in read_accepted(FILE)] == [("accepted-twice", "only a statistic")]
 
 
+@pytest.mark.parametrize(
+    ("before", "scope", "after"),
+    [
+        (("product.stock",), {}, ("product.price",)),
+        (("product.stock",), {"has_all_requests": False}, ("product.price", "product.stock")),
+        ((), {}, ("product.price",)),
+        ((), {"has_all_files": False}, ()),
+    ],
+)
+def test_only_a_run_that_has_looked_narrows_an_entry(before, scope, after):
+    with_reason(race(), affects=before)
+    report = accept(results_of(race(affects=frozenset({"product.price"}))), whole_suite(**scope))
+    assert [(entry.affects, entry.reason) for entry in read_accepted(FILE)] == [(after, "only a statistic")]
+    assert report.status.exit_status == 0
+
+
+def test_an_old_entry_of_a_pair_is_stale_only_in_a_full_run():
+    entries = parse(render(of_release_0_6(race(endpoints=["POST /buy", "PUT /a"]))))
+    results = results_of(endpoints={"PUT /a": examined()})
+    assert report_of(results, entries, whole_suite(has_all_files=False)).acceptance.stale_entries() == []
+    assert report_of(results, entries).acceptance.stale_entries() == entries
+
+
 def through_helper(name):
     """Return a finding that release 0.6 has placed in ``save``."""
     return race(name, former=FormerIdentity(Location("shop/views.py", 3, "save"), "product"))
 
 
 def test_an_entry_at_a_former_place_accepts_what_it_did_until_it_is_split():
-    with_reason(race("save", endpoints=["POST /buy"]))
+    with_reason(race("save", endpoints=["POST /buy"]), affects=())
     results = results_of(through_helper("buy"), through_helper("sell"))
     report = report_of(results, read_accepted(FILE))
     assert (report.failing, report.acceptance.stale_entries()) == ([], [])
     assert "2 accepted (1 only through a helper shared with another endpoint;" in text_of(report)
+
+    accept(results_of(through_helper("buy")), whole_suite(has_whole_files=False))
+    assert report_of(results, read_accepted(FILE)).failing == []
 
     accept(results)
     entries = read_accepted(FILE)
@@ -140,14 +174,16 @@ def test_an_entry_at_a_former_place_accepts_what_it_did_until_it_is_split():
 
 
 def test_an_entry_at_a_former_place_applies_if_its_own_test_has_not_run():
-    entries = accepting(race("save", endpoints=["POST /buy"]))
+    entries = of_release_0_6(race("save", endpoints=["POST /buy"]))
     scope = whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False)
     assert report_of(results_of(through_helper("sell")), entries, scope).failing == []
+    current = accepting(race("save", endpoints=["POST /buy"]))
+    assert len(report_of(results_of(through_helper("sell")), current, scope).failing) == 1
 
 
 @pytest.mark.parametrize("findings", [[], [race("save", endpoints=["POST /buy"])]], ids=["fixed", "in the helper"])
 def test_an_entry_hides_no_other_function_unless_its_own_finding_has_moved(findings):
-    entries = accepting(race("save", endpoints=["POST /buy"]))
+    entries = of_release_0_6(race("save", endpoints=["POST /buy"]))
     report = report_of(results_of(*findings, through_helper("sell")), entries)
     assert [cause.endpoints for cause in report.failing] == [["POST /sell"]]
 
@@ -208,7 +244,7 @@ def test_an_accepted_note_stays_without_strict():
 
 @pytest.mark.parametrize("symptom", [Symptom.SERVER_ERROR, Symptom.LEFTOVERS])
 def test_an_exception_stays_accepted_if_it_was_as_a_note(symptom):
-    accept(results_of(race(symptom=symptom)), strict=True)
+    with_reason(race(symptom=symptom), affects=())
     exception = race(symptom=Symptom.SERVER_ERROR, rule=Rule.EXCEPTION)
     assert report_of(results_of(exception), entries=read_accepted(FILE)).status.exit_status == 0
 
@@ -254,9 +290,10 @@ def test_any_text_survives_in_any_order():
         return "".join(generator.choices("a \n\r\t\"'\\#[]=\x00\x7fé\u2028😀", k=generator.randrange(8)))
 
     for _ in range(200):
+        sighting = Sighting(endpoints=(text(), text()), tests=(text(), text()), is_pair=True, budget=30)
         entries = [
             AcceptedEndpoint(endpoint=text(), test=text(), reason=text()),
-            replace(template, key=template.key._replace(subject=text()), endpoints=(text(), text()), reason=text()),
+            replace(template, key=template.key._replace(subject=text()), sighting=sighting, reason=text()),
         ]
         assert set(parse(render(entries))) == set(entries)
         assert render(entries) == render(reversed(entries))

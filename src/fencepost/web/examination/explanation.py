@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.base.text import counted
+from fencepost.base.text import counted, one_line
 from fencepost.findings.diagnostics import Diagnostic, Difference
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.program.call_sites import INSTALLED_PACKAGES
@@ -216,6 +216,7 @@ def _finding(
         symptom=harm.symptom,
         scenario=scenario,
         subject=harm.subject,
+        affects=frozenset(map(one_line, harm.affects)),
         rule=harm.rule,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,

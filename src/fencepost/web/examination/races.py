@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Self
 
+from fencepost.findings.kinds import Symptom
 from fencepost.races.calibration import Calibration
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import Order, SerialOracle
@@ -42,6 +43,11 @@ class HarmfulRace:
     def minding_mocked_locks(self) -> Self:
         is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
         return replace(self, harm=replace(self.harm, rule=Rule.MOCKED_LOCK)) if is_doubtful else self
+
+
+def _cause_of(harm: Harm) -> Hashable:
+    """A request may lose the updates of two columns in two windows. If one is accepted, the other must still show."""
+    return harm.cause, harm.affects if harm.symptom is Symptom.LOST_UPDATE else None
 
 
 class _BudgetUsed(Exception):
@@ -117,7 +123,7 @@ class RequestRace:
                     testbed.dismissals[result] += 1
                 else:
                     new.append(result.minding_mocked_locks())
-                    self._confirmed_causes.add(race.harm.cause)
+                    self._confirmed_causes.add(_cause_of(race.harm))
         self.found += new
         return new
 
@@ -190,10 +196,10 @@ class RequestRace:
             race = None if execution.is_recalled else self._judge_latest()
             if isinstance(race, Rule):
                 self.testbed.dismissals[race] += 1
-            elif race is not None and race.harm.cause not in self._confirmed_causes:
-                known = suspects.setdefault(race.harm.cause, race)
+            elif race is not None and _cause_of(race.harm) not in self._confirmed_causes:
+                known = suspects.setdefault(_cause_of(race.harm), race)
                 if complexity(execution) < complexity(known.run.execution):
-                    suspects[race.harm.cause] = race
+                    suspects[_cause_of(race.harm)] = race
             if limit is not None and self._schedules >= limit:
                 return
         self.is_finished = True
@@ -217,7 +223,7 @@ class RequestRace:
         def does_same_harm(_execution: Execution) -> bool:
             nonlocal best
             candidate = self._judge_latest()
-            if not isinstance(candidate, HarmfulRace) or candidate.harm.cause != race.harm.cause:
+            if not isinstance(candidate, HarmfulRace) or _cause_of(candidate.harm) != _cause_of(race.harm):
                 return False
             best = candidate
             return True

@@ -4,6 +4,9 @@ An entry of release 0.6 has the function that first writes the subject as its pl
 names the endpoints of only one of the findings that it has accepted there. So it must go on accepting all findings with
 that *former key*, or an upgrade would fail the run. It stops doing so once its own endpoints no longer show such a
 finding, and ``--fencepost-accept`` replaces it with one entry for each function.
+
+Entries of releases 0.6 and 0.7 have no ``affects``, and do not name all tests whose findings they accept. So only a
+full run replaces them with narrower ones.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,17 +20,18 @@ from fencepost.findings.accepted import (
     AcceptedGateFinding,
     Key,
     PluginEntry,
+    Sighting,
     identity,
     read_accepted,
 )
 from fencepost.findings.kinds import Symptom
 from fencepost.web.findings import Finding
 from fencepost.web.obstacles import NotExamined, Tolerance
-from fencepost.web.records import without_operation
+from fencepost.web.options import Budget
 from fencepost.web.reporting.causes import find_causes
-from fencepost.web.reporting.keys import former_key_of, key_of
-from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import EndpointResult, Results, pair_of
+from fencepost.web.reporting.keys import former_key_of, key_of, names_of
+from fencepost.web.reporting.reach import Reach
+from fencepost.web.results import EndpointResult
 from fencepost.web.rules import Rule
 
 
@@ -37,14 +41,16 @@ def read_entries(path: Path) -> list[PluginEntry]:
 
 
 class Acceptance:
-    def __init__(self, entries: Iterable[PluginEntry], results: Results, scope: Scope, *, is_sqlite_only: bool) -> None:
-        self._is_sqlite_only = is_sqlite_only
+    def __init__(self, entries: Iterable[PluginEntry], reach: Reach, *, is_sqlite_only: bool) -> None:
         self._entries = {identity(entry): entry for entry in entries}
-        self._results = results
-        self._scope = scope
-        self._worst: dict[Key, Finding] = {}
-        for cause in find_causes(results.findings):
-            self._worst.setdefault(key_of(cause.worst, scope.root), cause.worst)
+        self._reach = reach
+        self._results = reach.results
+        self._scope = reach.scope
+        self._is_sqlite_only = is_sqlite_only
+        self._found: dict[Key, list[Finding]] = {}
+        """The worst comes first."""
+        for cause in find_causes(self._results.findings):
+            self._found.setdefault(key_of(cause.worst, self._scope.root), []).extend(cause.findings)
         self._by_former_key: dict[Key, AcceptedFinding] = {
             entry.key: entry
             for entry in self._entries.values()
@@ -61,6 +67,11 @@ class Acceptance:
     def accepts(self, finding: Finding) -> bool:
         entry = self.entry_at(finding)
         return entry is not None and _covers(entry, finding)
+
+    def newly_affected(self, finding: Finding) -> list[str]:
+        """Return what a finding affects beyond its entry, if it has one."""
+        entry = self.entry_at(finding)
+        return _newly_affected(entry, finding) if entry else []
 
     def is_accepted_for_another(self, finding: Finding) -> bool:
         """Return whether only an entry of release 0.6 for another endpoint accepts a finding, which may be new."""
@@ -79,7 +90,7 @@ class Acceptance:
         return blocked
 
     def stale_entries(self) -> list[PluginEntry]:
-        if not (self._scope.is_finished and self._results.is_complete):
+        if not self._reach.is_complete:
             return []
         return [entry for entry in self._entries.values() if self._is_stale(entry)]
 
@@ -88,13 +99,15 @@ class Acceptance:
         stale = self.stale_entries()
         entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
         for key, entry in self._by_former_key.items():
-            if key not in self._worst and self._own_findings(entry):
+            if key not in self._found and self._own_findings(entry) and self._reach.is_full:
                 entries.pop(key, None)
-        for key, finding in self._worst.items():
-            earlier = self.entry_at(finding)
+        for key, findings in self._found.items():
+            earlier = self.entry_at(findings[0])
             is_moving_note = earlier is not None and earlier.is_note and earlier.key != key
-            if (finding.is_harmful or with_notes or is_moving_note) and not self._is_up_to_date(finding, stale):
-                entries[key] = self._entry_for(finding, stale)
+            if findings[0].is_harmful or with_notes or is_moving_note:
+                old = entries.get(key)
+                new = self._entry_for(findings, stale)
+                entries[key] = self._revised(old, new) if isinstance(old, AcceptedFinding) else new
         entries.update((entry.endpoint, entry) for entry in self._entries_for_endpoints())
         return list(entries.values())
 
@@ -107,7 +120,7 @@ class Acceptance:
                 yield replace(entry, obstacles=tuple(sorted(codes.union(entry.obstacles))))
 
     def _accepts_obstacle(self, endpoint: str, obstacle: NotExamined) -> bool:
-        entries = [each for each in map(self._entries.get, _names_of(endpoint)) if isinstance(each, AcceptedEndpoint)]
+        entries = [each for each in map(self._entries.get, names_of(endpoint)) if isinstance(each, AcceptedEndpoint)]
         is_listed = any(obstacle.code in entry.obstacles or not entry.obstacles for entry in entries)
         return is_listed and self._is_acceptable(obstacle)
 
@@ -116,10 +129,12 @@ class Acceptance:
         return obstacle.tolerance is not Tolerance.NEVER and self._results.has_examined
 
     def _may_have_former_key(self, entry: AcceptedFinding) -> bool:
-        """The file does not say which release has written an entry, but the findings at its endpoints do."""
+        """An entry of release 0.6 looks like one of 0.7, but the findings at its endpoints tell them apart."""
+        if entry.affects:
+            return False
         if findings := self._own_findings(entry):
             return any(key_of(finding, self._scope.root) != entry.key for finding in findings)
-        return entry.key not in self._worst and not self._has_looked_for(entry)
+        return entry.key not in self._found and not self._reach.has_examined(entry.sighting)
 
     def _own_findings(self, entry: AcceptedFinding) -> list[Finding]:
         """Return the findings for which release 0.6 would have written this entry."""
@@ -130,66 +145,88 @@ class Acceptance:
         ]
 
     def _is_stale(self, entry: PluginEntry) -> bool:
-        if isinstance(entry, AcceptedFinding):
-            findings = [each for key, each in self._worst.items() if key == entry.key or self.entry_at(each) == entry]
-            if any(finding.is_harmful or entry.is_note for finding in findings):
+        if isinstance(entry, AcceptedEndpoint):
+            return self._reach.has_examined(entry.sighting)
+        for key, (worst, *_) in self._found.items():
+            if (key == entry.key or self.entry_at(worst) == entry) and (worst.is_harmful or entry.is_note):
                 return False
         return self._has_looked_for(entry)
 
-    def _has_looked_for(self, entry: PluginEntry) -> bool:
-        # The endpoint is not enough, since another of its tests may take another branch.
-        pairs = self._results.pairs
-        if isinstance(entry, AcceptedFinding) and len(entry.endpoints) > 1:
-            pair = pair_of(*entry.endpoints)
-            if pair in pairs.left_out or pair in pairs.unstaged:
-                return False
-        return self._scope.covers(entry.test) and all(map(self._is_fully_examined, entry.endpoints))
+    def _has_looked_for(self, entry: AcceptedFinding) -> bool:
+        if entry.sighting.is_pair and not entry.affects and not self._reach.is_full:
+            return False  # an old entry lacks the second test
+        return self._reach.has_looked_for(entry.sighting, entry.key.hazard)
 
-    def _is_fully_examined(self, name: str) -> bool:
-        named = [endpoint for own, endpoint in self._results.endpoints.items() if name in _names_of(own)]
-        return any(each.is_examined for each in named) and not any(each.obstacles for each in named)
+    def _revised(self, old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
+        """Return the entry for a key that has one already. It is narrower only if the run has looked for all of it.
 
-    def _is_up_to_date(self, finding: Finding, stale: Sequence[PluginEntry]) -> bool:
-        """Such an entry stays as it is, so that the file does not change with the order of the tests."""
-        entry = self.entry_at(finding)
-        if entry is None or entry in stale or not self.accepts(finding):
-            return False
-        if entry.key != key_of(finding, self._scope.root):
-            return False
-        is_comparable = finding.is_harmful or entry.is_note
-        return not (is_comparable and self._scope.is_gone(entry.test))
+        If possible, it stays as it is, so that the file does not change with the order of the tests.
+        """
+        findings = self._found[old.key]
+        if new.is_note and not old.is_note:
+            return old
+        tests = tuple(test for test in old.sighting.tests if not self._scope.is_gone(test))
+        is_up_to_date = tests == old.sighting.tests and all(_covers(old, finding) for finding in findings)
+        if self._has_looked_for(old) and (old.affects or self._reach.is_full):
+            return old if is_up_to_date and old.affects == new.affects else new
+        if is_up_to_date:
+            return old
+        if old.is_note and not new.is_note:
+            return new
+        return _merged(replace(old, sighting=replace(old.sighting, tests=tests)), new)
 
-    def _entry_for(self, finding: Finding, stale: Sequence[PluginEntry]) -> AcceptedFinding:
+    def _entry_for(self, findings: Sequence[Finding], stale: Sequence[PluginEntry]) -> AcceptedFinding:
+        finding = findings[0]
+        peers = [each for each in findings if each.is_harmful == finding.is_harmful]
         entry = AcceptedFinding(
             key=key_of(finding, self._scope.root),
             symptom=finding.symptom,
             is_note=not finding.is_harmful,
-            endpoints=tuple(map(one_line, finding.endpoints)),
-            test=one_line(finding.test),
+            affects=tuple(sorted({name for each in peers for name in each.affects})),
+            sighting=self._reach.sighting_of(peers),
         )
         earlier = self.entry_at(finding) or next((each for each in stale if _has_moved(each, entry)), None)
         return replace(entry, reason=earlier.reason) if earlier else entry
 
 
+def _merged(old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
+    """Return an entry that accepts what either of them does."""
+    sighting = Sighting(
+        endpoints=tuple(dict.fromkeys(old.sighting.endpoints + new.sighting.endpoints)),
+        tests=tuple(dict.fromkeys(old.sighting.tests + new.sighting.tests)),
+        is_pair=old.sighting.is_pair or new.sighting.is_pair,
+        budget=max(old.sighting.budget, new.sighting.budget, key=Budget.of),
+    )
+    return replace(
+        old,
+        symptom=min(old.symptom, new.symptom, key=lambda symptom: symptom.rank),
+        affects=tuple(sorted({*old.affects, *new.affects})) if old.affects else (),
+        sighting=sighting,
+    )
+
+
+def _newly_affected(entry: AcceptedFinding, finding: Finding) -> list[str]:
+    """An accepted error includes the notes at its place."""
+    is_compared = entry.affects and (finding.is_harmful or entry.is_note)
+    return sorted(finding.affects.difference(entry.affects)) if is_compared else []
+
+
 def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
-    if finding.rule is Rule.CHECKED_DUPLICATE and entry.symptom is finding.symptom:
+    if _newly_affected(entry, finding):
+        return False
+    if not entry.affects and finding.rule is Rule.CHECKED_DUPLICATE and entry.symptom is finding.symptom:
         return True  # release 0.6 has accepted the same outcome as a note
-    if finding.is_exception and entry.symptom in (Symptom.SERVER_ERROR, Symptom.LEFTOVERS):
+    if not entry.affects and finding.is_exception and entry.symptom in (Symptom.SERVER_ERROR, Symptom.LEFTOVERS):
         return True  # likewise
     return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
 
 
 def _names_endpoint_of(entry: AcceptedFinding, finding: Finding) -> bool:
-    return any(name in entry.endpoints for endpoint in finding.endpoints for name in _names_of(endpoint))
-
-
-def _names_of(endpoint: str) -> set[str]:
-    """Return those by which an entry may name it. Release 0.6 has left out the operation."""
-    return {one_line(endpoint), one_line(without_operation(endpoint))}
+    return any(name in entry.sighting.endpoints for endpoint in finding.endpoints for name in names_of(endpoint))
 
 
 def _has_moved(old: PluginEntry, new: AcceptedFinding) -> bool:
     """Return whether only the place differs, as it does after a function was renamed."""
     if isinstance(old, AcceptedEndpoint):
         return False
-    return old.key._replace(place=new.key.place) == new.key and old.endpoints == new.endpoints
+    return old.key._replace(place=new.key.place) == new.key and old.sighting.endpoints[0] in new.sighting.endpoints

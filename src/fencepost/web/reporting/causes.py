@@ -11,7 +11,7 @@ class Cause:
     """The races, or the crashes, that harm one table and are fixed in one function, from whichever endpoint."""
 
     findings: Sequence[Finding]
-    """The worst comes first."""
+    """The worst comes first. In a report, that is the worst of those that an accepted entry leaves out, if any."""
 
     @property
     def worst(self) -> Finding:

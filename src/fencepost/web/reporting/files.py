@@ -30,7 +30,8 @@ def write_results(report: Report) -> Report:
         if not directory.exists():  # otherwise it may be one of the user's own, with files that Git must not ignore
             directory.mkdir(parents=True)
             (directory / ".gitignore").write_text("*\n")
-        replace_reproducers(directory, report.regression_files.values(), regression_files.PREFIX)
+        files = report.regression_files.values()
+        replace_reproducers(directory, files, regression_files.PREFIX, report.kept_regression_files)
         for module in formats:
             (directory / module.FILE_NAME).write_text(module.render(report), encoding="utf-8")
     except OSError as error:

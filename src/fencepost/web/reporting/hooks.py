@@ -71,7 +71,7 @@ class ReportingHooks:
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None, object, object]:
         """This surrounds the hook in which pytest prints its summary and its last line."""
-        report = self._report = self._finish()
+        report = self._report = self._finish(session)
         with contextlib.ExitStack() as stack:
             if self._terminal is not None:
                 stack.enter_context(amended_last_line(self._terminal, report))
@@ -101,13 +101,14 @@ class ReportingHooks:
     def _report_on(self, results: Results) -> Report:
         return Report(results=results, scope=self._scope, options=self._options, entries=self._entries)
 
-    def _finish(self) -> Report:
+    def _finish(self, session: pytest.Session) -> Report:
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:
                 results = service.ask(Collect())
         except (EOFError, OSError):
             results = self._monitor.results
             results.failures.append(SERVICE_DIED)
+        results.has_failed_tests = session.testsfailed > 0
         if results.has_deselected_tests:
             self._scope.has_whole_files = False
         self._scope.has_all_requests = not results.edits.unaffected

@@ -68,6 +68,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
         "scenario": finding.scenario.name.lower(),
         "contest": one_line(finding.contention) or None,
         "subject": one_line(finding.subject),
+        "affects": sorted(finding.affects),
         "harmful": finding.is_harmful,
         "rule": finding.rule.code,
         "accepted": report.acceptance.accepts(finding),
@@ -134,7 +135,7 @@ def _key(key: Key) -> dict[str, str]:
 
 
 def _entry(entry: PluginEntry) -> dict[str, Any]:
-    common = {"endpoints": list(entry.endpoints), "test": entry.test, "reason": entry.reason}
+    common = {"endpoints": list(entry.sighting.endpoints), "test": entry.sighting.tests[0], "reason": entry.reason}
     if isinstance(entry, AcceptedEndpoint):
         return {"key": None, "symptom": None, **common}
     return {"key": _key(entry.key), "symptom": entry.symptom.value, **common}

@@ -21,7 +21,15 @@ def former_key_of(finding: Finding, root: Path) -> Key:
     return _key(finding, finding.former.location, without_operation(finding.endpoints[0]), finding.former.subject, root)
 
 
+def hazard_of(scenario: Scenario) -> Hazard:
+    return Hazard.CRASH if scenario is Scenario.CRASH else Hazard.RACE
+
+
+def names_of(endpoint: str) -> set[str]:
+    """Return those by which an entry may name it. Release 0.6 has left out the operation."""
+    return {one_line(endpoint), one_line(without_operation(endpoint))}
+
+
 def _key(finding: Finding, location: Location | None, endpoint: str, subject: str, root: Path) -> Key:
     place = place_of(location, root) if location else endpoint
-    hazard = Hazard.CRASH if finding.scenario is Scenario.CRASH else Hazard.RACE
-    return Key(one_line(place), one_line(subject), hazard.value)
+    return Key(one_line(place), one_line(subject), hazard_of(finding.scenario).value)

@@ -38,7 +38,9 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
     if others := [name for name in group.causes[0].endpoints if name not in finding.endpoints]:
         notes.append(f"this also happens with {abridged(others, verbose=verbose)}")
     if entry := report.acceptance.entry_at(finding):
-        if not report.acceptance.accepts(finding):
+        if new := report.acceptance.newly_affected(finding):
+            notes.append(f"what is accepted here affects {listed(entry.affects)}, but this affects {listed(new)}")
+        elif not report.acceptance.accepts(finding):
             accepted = f"a note of {entry.symptom}" if entry.is_note else entry.symptom
             notes.append(f"only {accepted} is accepted here, and {finding.symptom} is worse")
         elif entry.reason:
@@ -119,7 +121,8 @@ def describe_entry(entry: PluginEntry) -> str:
     if isinstance(entry, AcceptedEndpoint):
         return one_line(f"{entry.endpoint} can now be examined")
     key = entry.key
-    return one_line(f"{listed(entry.endpoints)} no longer shows {entry.symptom} of {key.subject} in {key.place}")
+    endpoints = listed(entry.sighting.endpoints)
+    return one_line(f"{endpoints} no longer shows {entry.symptom} of {key.subject} in {key.place}")
 
 
 def _remark_on_former_entries(report: Report) -> str:

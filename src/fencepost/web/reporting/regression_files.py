@@ -1,23 +1,71 @@
-"""Names the files of the regression tests."""
+"""Names the files of the regression tests, and decides which of the earlier ones stay."""
 
-from collections.abc import Iterable
+import json
+from collections.abc import Collection, Iterable
+from dataclasses import astuple, dataclass
 from pathlib import Path
+from typing import Self
 
 from fencepost.base.text import printable_lines
-from fencepost.findings.reproducer_files import ReproducerFile, free_path
+from fencepost.findings.accepted import Key, Sighting
+from fencepost.findings.reproducer_files import ReproducerFile, free_path, read_origins
 from fencepost.web.reporting.causes import Cause
+from fencepost.web.reporting.keys import key_of
+from fencepost.web.reporting.reach import Reach
 
 PREFIX = "regression_"  # the next run of pytest must not collect these
 MAX_NAME_LENGTH = 60
 
 
-def regression_files(causes: Iterable[Cause], directory: Path) -> dict[Cause, ReproducerFile]:
+@dataclass(frozen=True)
+class _Origin:
+    """The finding for which a regression test was written."""
+
+    key: Key
+    sighting: Sighting
+
+    @classmethod
+    def of(cls, cause: Cause, reach: Reach) -> Self:
+        return cls(key_of(cause.worst, reach.scope.root), reach.sighting_of([cause.worst]))
+
+    @classmethod
+    def parse(cls, text: str) -> Self | None:
+        try:
+            key, (endpoints, tests, is_pair, budget) = json.loads(text)
+            sighting = Sighting(endpoints=tuple(endpoints), tests=tuple(tests), is_pair=is_pair, budget=budget)
+            return cls(Key(*key), sighting)
+        except (ValueError, TypeError):
+            return None
+
+    def render(self) -> str:
+        return json.dumps(astuple(self))
+
+
+def files_to_keep(causes: Iterable[Cause], directory: Path, reach: Reach) -> list[Path]:
+    """Return those of earlier runs whose finding this one has neither written a new test for, nor looked for."""
+    renewed = [_Origin.of(cause, reach) for cause in causes if cause.worst.regression_test]
+
+    def is_obsolete(old: _Origin | None) -> bool:
+        if old is None or any(map(reach.scope.is_gone, old.sighting.tests)):
+            return reach.is_full
+        if any(new.key == old.key and new.sighting.tests == old.sighting.tests for new in renewed):
+            return True
+        return reach.is_complete and reach.has_looked_for(old.sighting, old.key.hazard)
+
+    return [path for path, text in read_origins(directory, PREFIX).items() if not is_obsolete(_Origin.parse(text))]
+
+
+def regression_files(
+    causes: Iterable[Cause], directory: Path, reach: Reach, kept: Collection[Path]
+) -> dict[Cause, ReproducerFile]:
     files: dict[Cause, ReproducerFile] = {}
     for cause in causes:
         finding = cause.worst
         if finding.regression_test:
             location = finding.diagnostic.location
             name = location.function if location else finding.endpoints[0]
-            path = free_path(directory, f"{PREFIX}{name[:MAX_NAME_LENGTH]}_{finding.symptom}".lower(), files.values())
-            files[cause] = ReproducerFile(path, printable_lines([finding.regression_test.rstrip()]))
+            stem = f"{PREFIX}{name[:MAX_NAME_LENGTH]}_{finding.symptom}".lower()
+            path = free_path(directory, stem, files.values(), kept)
+            code = printable_lines([finding.regression_test.rstrip()])
+            files[cause] = ReproducerFile(path, code, _Origin.of(cause, reach).render())
     return files

@@ -17,7 +17,8 @@ from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.breakdown import Breakdown, count_replayed
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
-from fencepost.web.reporting.regression_files import regression_files
+from fencepost.web.reporting.reach import Effort, Reach
+from fencepost.web.reporting.regression_files import files_to_keep, regression_files
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.verdict import Doubt, Status, Verdict
 from fencepost.web.results import Results
@@ -38,6 +39,7 @@ class ReportOptions:
     arguments: Sequence[str] = ()
     """Those on the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
+    effort: Effort = field(default_factory=Effort)
     functions: Sequence[str] = ()
     """Those of ``fencepost_functions``."""
     revision: str | None = None
@@ -59,8 +61,12 @@ class Report:
     """What may be the reason if no test has run."""
 
     @cached_property
+    def reach(self) -> Reach:
+        return Reach(self.results, self.scope, self.options.effort)
+
+    @cached_property
     def acceptance(self) -> Acceptance:
-        return Acceptance(self.entries, self.results, self.scope, is_sqlite_only=self.options.is_sqlite_only)
+        return Acceptance(self.entries, self.reach, is_sqlite_only=self.options.is_sqlite_only)
 
     @cached_property
     def coverage(self) -> Coverage:
@@ -68,7 +74,10 @@ class Report:
 
     @cached_property
     def causes(self) -> list[Cause]:
-        return find_causes(self.results.findings)
+        return [
+            Cause(sorted(cause.findings, key=lambda finding: not self.acceptance.newly_affected(finding)))
+            for cause in find_causes(self.results.findings)
+        ]
 
     @cached_property
     def accepted(self) -> list[Cause]:
@@ -89,11 +98,15 @@ class Report:
 
     @cached_property
     def regression_files(self) -> dict[Cause, ReproducerFile]:
-        return regression_files(self.causes, self.options.directory)
+        return regression_files(self.causes, self.options.directory, self.reach, self.kept_regression_files)
+
+    @cached_property
+    def kept_regression_files(self) -> list[Path]:
+        return files_to_keep(self.causes, self.options.directory, self.reach)
 
     @property
     def is_complete(self) -> bool:
-        return self.scope.is_finished and self.results.is_complete
+        return self.reach.is_complete
 
     @cached_property
     def verdict(self) -> Verdict:

@@ -1,12 +1,13 @@
 """What a race or a crash has done wrong."""
 
+import re
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
-from fencepost.web.examination.changes import Changes
+from fencepost.web.examination.changes import Change, Changes, without_times
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rank, Rule
@@ -14,6 +15,8 @@ from fencepost.web.units import Reason
 
 THE_CACHE = "the cache"
 """The subject of a harm that involves no table."""
+
+_PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -54,6 +57,23 @@ class Harm:
     @property
     def cause(self) -> Hashable:
         return self.symptom, self.subject, self.rule.rank, self.invariant
+
+    @property
+    def affects(self) -> frozenset[str]:
+        """See ``Finding.affects``."""
+        if self.rule is Rule.EXCEPTION:
+            return frozenset({"response"})
+        changes = self.extra + self.missing
+        names = {_name_of(change) for change in without_times(changes) or changes}
+        if self.invariant:
+            names.add(f"invariant {self.invariant}")
+        return frozenset(names or {self.subject})
+
+
+def _name_of(change: Change) -> str:
+    """Return its column, or the table of a whole row. The keys within a JSON column are data, and are left out."""
+    column = _PATH_IN_COLUMN.sub("", change.column)
+    return f"{change.table}.{column}" if column else change.table
 
 
 Judgment = Harm | Rule

@@ -1,0 +1,96 @@
+"""Tells whether a run has looked for an earlier finding. Only then may it delete its entry or its regression test.
+
+Not seeing a finding proves something only if the run has repeated its ``Sighting``: the same tests have passed, their
+endpoints have met no obstacle, and the search has gone at least as deep. In doubt, the answer is no.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fencepost.base.text import one_line
+from fencepost.findings.accepted import Sighting
+from fencepost.web.findings import Finding, Scenario
+from fencepost.web.options import Budget
+from fencepost.web.reporting.keys import hazard_of, names_of
+from fencepost.web.reporting.scope import Scope
+from fencepost.web.results import EndpointResult, Results
+
+
+@dataclass(frozen=True, kw_only=True)
+class Effort:
+    """The options that narrow or widen a search."""
+
+    budget: int = 0
+    """As in ``Sighting``."""
+    has_pairs: bool = True
+    has_all_endpoints: bool = True
+    """Apart from those that the ini file excludes from every run."""
+
+    def includes(self, budget: int) -> bool:
+        return Budget.of(self.budget).includes(Budget.of(budget))
+
+
+@dataclass(frozen=True)
+class Reach:
+    """How far a run has got."""
+
+    results: Results
+    scope: Scope
+    effort: Effort
+
+    @property
+    def is_complete(self) -> bool:
+        return self.scope.is_finished and self.results.is_complete
+
+    @property
+    def has_whole_suite(self) -> bool:
+        scope = self.scope
+        has_all_tests = scope.has_all_files and scope.has_whole_files and not self.results.has_failed_tests
+        return self.is_complete and has_all_tests and scope.has_all_requests
+
+    @property
+    def is_full(self) -> bool:
+        """Whether nothing has narrowed the run. That stands in for a sighting which an older release has not stored."""
+        effort = self.effort
+        return self.has_whole_suite and effort.has_all_endpoints and effort.has_pairs and effort.includes(budget=0)
+
+    def sighting_of(self, findings: Sequence[Finding]) -> Sighting:
+        return Sighting(
+            endpoints=tuple(dict.fromkeys(one_line(name) for each in findings for name in each.endpoints)),
+            tests=tuple(dict.fromkeys(one_line(test) for each in findings for test in each.tests)),
+            is_pair=any(each.scenario is Scenario.PAIR for each in findings),
+            budget=self.effort.budget,
+        )
+
+    def has_examined(self, sighting: Sighting) -> bool:
+        """Return whether its requests were replayed. Another test of their endpoints may take another branch."""
+        if self.results.has_failed_tests and any(map(self.scope.is_gone, sighting.tests)):
+            return False  # the test that has failed may be the same one under a new name
+        if sighting.is_pair and self._has_missed_pair(sighting):
+            return False
+        return all(map(self.scope.covers, sighting.tests)) and all(map(self._is_fully_examined, sighting.endpoints))
+
+    def has_looked_for(self, sighting: Sighting, hazard: str) -> bool:
+        """Return whether they were also explored deeply enough."""
+        if not self.has_examined(sighting):
+            return False
+        has_budget = self.effort.includes(sighting.budget)
+        endpoints = [endpoint for name in sighting.endpoints for endpoint in self._named(name)]
+        return all(
+            exploration.is_complete or (exploration.covers_windows and has_budget)
+            for endpoint in endpoints
+            for exploration in endpoint.explorations
+            if hazard_of(exploration.scenario) == hazard
+        )
+
+    def _has_missed_pair(self, sighting: Sighting) -> bool:
+        """A pair need not have been raced, since a fix may remove its conflict."""
+        missed = [*self.results.pairs.left_out, *self.results.pairs.unstaged]
+        return not self.effort.has_pairs or any(set(pair) <= set(sighting.endpoints) for pair in missed)
+
+    def _is_fully_examined(self, name: str) -> bool:
+        named = self._named(name)
+        return any(each.is_examined for each in named) and not any(each.obstacles for each in named)
+
+    def _named(self, name: str) -> list[EndpointResult]:
+        return [endpoint for own, endpoint in self.results.endpoints.items() if name in names_of(own)]
