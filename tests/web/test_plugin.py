@@ -53,7 +53,7 @@ def test_endpoints_are_selected_and_a_finding_is_announced_before_the_report(pro
     outcome = project("django_shop").run(*patterns)
     assert list(outcome.report["endpoints"]) == ["POST /wrong/buy"]
     assert "excluded: 12 endpoints: POST /right/buy, " in outcome.output
-    assert outcome.report["caveats"] == ["--fencepost-only /typo matches no endpoint that the tests write through"]
+    assert outcome.report["errors"] == ["--fencepost-only /typo matches no endpoint that the tests write through"]
     before, _, _ = outcome.output.partition("= fencepost =")
     assert before.count("\nso far: if POST /wrong/buy is sent twice at once, an update of shop_product is lost") == 1
 

@@ -83,7 +83,7 @@ class EndpointFilter:
         return is_wanted and not any(_matches(endpoint, pattern) for pattern in self.excluded)
 
     def unmatched(self, endpoints: Collection[str]) -> list[str]:
-        """Return a caveat for each pattern that was to select endpoints, but matches none of these."""
+        """Return a message for each pattern that was to select endpoints, but matches none of these."""
         patterns = [pattern for pattern in self.only if not any(_matches(name, pattern) for name in endpoints)]
         return [f"--fencepost-only {pattern} matches no endpoint that the tests write through" for pattern in patterns]
 

@@ -61,6 +61,7 @@ def test_each_doubt(doubt):
         Doubt.OWN_FAILURE: report_of(results_of(failures=["the service has died"])),
         Doubt.BREAKDOWN: report_of(results_of(endpoints={"PUT /a": stopped, "PUT /b": stopped})),
         Doubt.ERROR: replace(report_of(results_of()), errors=["the disk is full"]),
+        Doubt.UNMATCHED_NAME: replace(report_of(results_of()), unmatched=["/typo matches no endpoint"]),
         Doubt.UNCHECKED_INVARIANT: report_of(results_of(excused_invariants={"is_balanced": "it raises"})),
         Doubt.INTERRUPTED: report_of(results_of(), scope=whole_suite(is_finished=False)),
         Doubt.BLOCKED_ENDPOINT: report_of(results_of(endpoints={"PUT /a": stopped})),

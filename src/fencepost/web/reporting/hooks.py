@@ -112,14 +112,21 @@ class ReportingHooks:
         if results.has_deselected_tests:
             self._scope.has_whole_files = False
         self._scope.has_all_requests = not results.edits.unaffected
-        known = {*results.endpoints, *results.excluded}
-        results.caveats.update(self._options.endpoints.unmatched(known))
-        for path in self._options.functions:
-            if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
-                results.caveats.add(f"no test has called {path} of fencepost_functions by itself; check the path")
         report = self._report_on(results)
+        if report.reach.has_whole_suite and self._options.revision is None:
+            report = replace(report, unmatched=self._unmatched(results))
+        else:  # they may name something that the other tests reach
+            results.caveats.update(self._unmatched(results))
         if not self._scope.outcomes:
             report = replace(report, setup_advice=django_setup_advice(self._config))
         if self._options.accept:
             report = accept_findings(report)
         return write_results(report)
+
+    def _unmatched(self, results: Results) -> list[str]:
+        known = {*results.endpoints, *results.excluded}
+        unmatched = self._options.endpoints.unmatched(known)
+        for path in self._options.functions:
+            if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
+                unmatched.append(f"no test writes by calling {path} of fencepost_functions itself; check the path")
+        return unmatched

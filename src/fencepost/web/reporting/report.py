@@ -57,6 +57,8 @@ class Report:
     """What ``--fencepost-accept`` has done to that file."""
     errors: Sequence[str] = ()
     """What has gone wrong after the examination."""
+    unmatched: Sequence[str] = ()
+    """A message for each name that the user wants examined, but that the whole suite does not have."""
     setup_advice: str = ""
     """What may be the reason if no test has run."""
 
@@ -115,7 +117,8 @@ class Report:
             scope=self.scope,
             has_new_findings=bool(self.failing),
             blocked=self.acceptance.blocked_endpoints(),
-            errors=self.errors,
+            has_errors=bool(self.errors),
+            has_unmatched_names=bool(self.unmatched),
         )
 
     @property
@@ -140,6 +143,7 @@ class Report:
         if self.breakdown:
             problems.append(self._describe(self.breakdown))
         problems += self.errors
+        problems += self.unmatched
         for name in verdict.unchecked_invariants:
             example = self.results.excused_invariants[name]
             problems.append(f"the invariant {name} was never checked, since it fails even without a race: {example}")

@@ -4,7 +4,6 @@ A run passes only if it has no new finding and no ``Doubt``. A search that has u
 it has run as planned. Whether an obstacle does is the ``Tolerance`` of its class.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from functools import cached_property
@@ -32,6 +31,7 @@ class Doubt(Enum):
     OWN_FAILURE = auto()
     BREAKDOWN = auto()
     ERROR = auto()
+    UNMATCHED_NAME = auto()
     UNCHECKED_INVARIANT = auto()
     INTERRUPTED = auto()
     BLOCKED_ENDPOINT = auto()
@@ -47,7 +47,9 @@ class Verdict:
     has_new_findings: bool
     blocked: Endpoints
     """The endpoints with obstacles that are neither tolerated nor accepted, each with only those."""
-    errors: Sequence[str]
+    has_errors: bool
+    """Whether a file could not be written."""
+    has_unmatched_names: bool
 
     @property
     def status(self) -> Status:
@@ -60,7 +62,8 @@ class Verdict:
         evidence = {
             Doubt.OWN_FAILURE: self.results.failures,
             Doubt.BREAKDOWN: self.breakdown,
-            Doubt.ERROR: self.errors,
+            Doubt.ERROR: self.has_errors,
+            Doubt.UNMATCHED_NAME: self.has_unmatched_names,
             Doubt.UNCHECKED_INVARIANT: self.unchecked_invariants,
             Doubt.INTERRUPTED: self._was_interrupted,
             Doubt.BLOCKED_ENDPOINT: self.blocked,
