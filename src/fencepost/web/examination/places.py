@@ -82,6 +82,8 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
         judgment = judge_race(testbed.run(*parts, schedule=schedule), race.baseline, scenario)
         if not isinstance(judgment, Harm) or judgment.subject != race.harm.subject:
             return False
+        if race.harm.symptom is Symptom.LOST_UPDATE and race.harm.affects.isdisjoint(judgment.affects):
+            return False  # that is the update of another column
         return race.harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
 
     if len({window.place for window in windows}) > 1:
