@@ -25,7 +25,8 @@ def test_migrations_async_views_isolation_levels_and_several_databases(project):
     ]
     assert outcome.obstacles("POST /move") == ["uses several databases, which is not supported"]
     assert outcome.obstacles("POST /mix") == ["uses both Django's ORM and SQLAlchemy, which is not supported"]
-    assert len(outcome.report["errors"]) == 3
+    assert len(outcome.report["errors"]) == 4
+    assert outcome.report["errors"][0].startswith("POST /bypass uses a database connection")
 
 
 def test_the_index_of_a_migration_is_carried_over_if_that_fails_on_postgres(project, monkeypatch):

@@ -86,3 +86,25 @@ def test_replays_that_do_less_than_their_tests(project):
     (obstacle,) = outcome.obstacles("POST /sell")
     assert obstacle.startswith("starts the program /bin/true")
     assert outcome.symptoms() == {"POST /sell": {"accepted-twice"}}
+
+
+@pytest.mark.slow
+def test_neither_a_failure_on_postgresql_nor_a_second_bug_goes_unnoticed(project):
+    hazards = project("django_hazards")
+    arguments = ["test_shelves.py", "--fencepost-pairs=0"]
+    outcome = hazards.run(*arguments, "-o", "fencepost_sqlite_only=true", "--fencepost-accept")
+    assert outcome.exit_status == 0
+    assert "up to a loop that seems to poll" in " ".join(outcome.summary.split())
+    lock = 'select_for_update(of=["self"])'
+    assert {each["endpoints"][0] for each in outcome.report["findings"] if lock in each["help"]} == {"POST /read_join"}
+
+    follow_advice = ("visits/shelves.py", '("item").get()', f'("item").{lock}.get()')
+    add_bug = ("visits/shelves.py", 'F("sold")', "Item.objects.get().sold")
+    hazards.edit([follow_advice, add_bug])
+    outcome = hazards.run(*arguments)
+    failing = {error.partition(" fails when it is replayed on PostgreSQL")[0] for error in outcome.report["errors"]}
+    assert failing == {"POST /lock_outside", "POST /lock_join", "POST /catch_error"}
+    assert [entry["endpoints"] for entry in outcome.report["stale"]] == [["POST /read_join"]]
+    assert "affects visits_item.stock, but this affects visits_item.sold" in outcome.summary
+    assert "| Item.objects.update(sold=" in outcome.summary
+    assert outcome.exit_status == 1

@@ -9,3 +9,8 @@ class Item(models.Model):
     name = models.CharField(max_length=20)
     stock = models.IntegerField()
     sold = models.IntegerField(default=0)
+
+
+class Shelf(models.Model):
+    item = models.ForeignKey(Item, models.CASCADE, null=True)
+    load = models.IntegerField(default=0)
