@@ -27,6 +27,12 @@ def test_a_bug_or_a_timeout_in_the_race_of_a_pair_keeps_the_run_from_passing(err
     assert list(map(type, state.results.endpoints["POST /a"].obstacles)) == [kind]
 
 
+def test_a_pair_does_not_blame_one_endpoint_for_the_obstacle_of_the_other():
+    state = JobState()
+    state.fail(job_for("POST /a", "POST /b"), NotExamined("has odd rows"))
+    assert state.results.endpoints["POST /a"].blockers(is_sqlite_only=False) == []
+
+
 def test_a_replay_that_gets_killed_is_aborted():
     ours, theirs = Channel.pair()
     theirs.close()

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from fencepost.web.examination.pairs.footprints import Footprint
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
+from fencepost.web.obstacles import Aborted, FailsAlone, InternalFailure, NotExamined, Unstaged, Unsuitable
 from fencepost.web.records import RecordedUnit
 from fencepost.web.results import Pair, Results, pair_of
 from fencepost.web.units import Intent
@@ -148,12 +148,13 @@ class JobState:
     def fail(self, job: Job, obstacle: NotExamined) -> None:
         first, *others = job.requests
         may_fail_run = isinstance(obstacle, InternalFailure | Aborted)
+        may_fail_run |= job.is_other_payload and not job.is_partner and isinstance(obstacle, FailsAlone)
         is_only_counted = not may_fail_run and (job.is_optional or isinstance(obstacle, Unstaged))
         if others:
             reason = str(obstacle) if isinstance(obstacle, Unstaged) else f"one of the two {obstacle}"
             self.results.pairs.unstaged[job.pair] = reason
-            # An unsupported stack may be that of the other endpoint, which reports it by itself.
-            kind = type(obstacle) if may_fail_run else NotExamined
+            # Any other obstacle may be that of the other endpoint, which reports it by itself.
+            kind = type(obstacle) if may_fail_run else Unsuitable
             obstacle = kind(f"was not raced against {others[0].endpoint}, because {reason}")
         if not is_only_counted:
             self.results.endpoint(first.endpoint).add_obstacle(obstacle)

@@ -25,7 +25,7 @@ from fencepost.web.channel import Channel
 from fencepost.web.examination.claims import Claims, Need
 from fencepost.web.examination.pairs.pool import Choice, Member, Pool
 from fencepost.web.jobs import Await, Claim, Features, Goal, Job, JobState, Status, features_of_pair
-from fencepost.web.obstacles import Unsuitable
+from fencepost.web.obstacles import Unreached, Unsuitable
 from fencepost.web.options import Options
 from fencepost.web.replay.checkpoint import branch_of
 from fencepost.web.results import Results
@@ -244,8 +244,8 @@ class Backlog:
             results.pairs.left_out.add(open_job.job.pair)
         elif not open_job.job.is_survey:
             results.unfinished = 1
-            reason = CUT_SHORT if open_job.stages or open_job.job.is_pair else NOT_REACHED
-            results.endpoint(open_job.job.endpoint).add_obstacle(Unsuitable(reason))
+            obstacle = Unsuitable(CUT_SHORT) if open_job.stages or open_job.job.is_pair else Unreached(NOT_REACHED)
+            results.endpoint(open_job.job.endpoint).add_obstacle(obstacle)
         return results
 
 
