@@ -19,7 +19,7 @@ from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, Outcome
 from fencepost.gate.report.progress import chaos_progress
 from fencepost.gate.report.run import Run
-from fencepost.gate.report.verdict import decide, explain_blind_spots
+from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
 from fencepost.gate.results import Check, Result, Status, Verdict, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.protocol import TechniqueInfo
@@ -67,9 +67,10 @@ class Campaign:
             if reason := explain_blind_spots(self._outcomes):
                 test_id = f"{self._options.file}::{UNJUDGED}"
                 self._outcomes.append(Outcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
-        finally:
-            verdict = self._report()
-        return verdict
+        except BaseException:
+            self._report(is_finished=False)
+            raise
+        return self._report(is_finished=True)
 
     def _run_batches(self) -> None:
         running = {self._submit()}  # at least one batch, however short the time
@@ -113,8 +114,8 @@ class Campaign:
             )
             self._outcomes.append(self._acceptance.judge(outcome, self._options.file))
 
-    def _report(self) -> Verdict:
-        verdict = decide(self._outcomes, is_finished=True, strict=False)  # a campaign has no fixed list of checks
+    def _report(self, *, is_finished: bool) -> Verdict:
+        verdict = decide(self._outcomes, is_finished=is_finished, strict=False)
         run = Run(
             verdict=verdict,
             outcomes=self._outcomes,
@@ -122,6 +123,7 @@ class Campaign:
             seed=self._first_seed,
             warnings=self._log.warnings,
             unchecked=self._log.unchecked,
+            errors=explain_unknown(self._outcomes, strict=False) if is_finished else [],
         )
         terminal.report(run, self._display)
         return verdict

@@ -1,13 +1,18 @@
 """How the outcomes of checks add up to a verdict, and to the rows of the table."""
 
+import json
+from dataclasses import replace
+
 import pytest
 
 from fencepost.gate.explored import ExploredRace
+from fencepost.gate.report import messages, verdict_json
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
-from fencepost.gate.report.verdict import decide
+from fencepost.gate.report.verdict import decide, explain_unknown
 from fencepost.gate.results import Check, Result, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
+from tests.gate.report.samples import run_of
 
 pytestmark = pytest.mark.unit
 
@@ -29,21 +34,43 @@ def row_of(*outcomes):
 PASSED = outcome(counts={KILLS: 1})
 
 
+# The exit status without and with --strict: beside a check that passed, alone with no trial, and in an unfinished run.
+EXIT_STATUSES = {
+    Status.PASSED: [(0, 0), (2, 2), (2, 2)],
+    Status.SKIPPED: [(0, 0), (2, 2), (2, 2)],
+    Status.TIMED_OUT: [(0, 2), (2, 2), (2, 2)],
+    Status.WARNING: [(0, 1), (0, 1), (2, 1)],
+    Status.KNOWN: [(0, 0), (0, 0), (2, 2)],
+    Status.ERROR: [(2, 2), (2, 2), (2, 2)],
+    Status.FAILED: [(1, 1), (1, 1), (1, 1)],
+}
+
+
+@pytest.mark.parametrize("strict", [False, True])
+@pytest.mark.parametrize("status", Status)
+def test_the_verdict_for_each_way_in_which_a_check_can_end(status, strict):
+    beside, alone, unfinished = (pair[strict] for pair in EXIT_STATUSES[status])
+    ended = outcome(status)
+    assert decide([PASSED, ended], is_finished=True, strict=strict).exit_status == beside
+    assert decide([ended], is_finished=True, strict=strict).exit_status == alone
+    assert decide([replace(PASSED, label="other.py"), ended], is_finished=True, strict=strict).exit_status == alone
+    assert decide([PASSED, ended], is_finished=False, strict=strict).exit_status == unfinished
+    to_replay = json.loads(verdict_json.render(run_of(ended, strict=strict)))["failed"]
+    assert to_replay == ([ended.test_id] if beside else [])
+
+
 @pytest.mark.parametrize(
-    ("outcomes", "is_finished", "strict", "verdict"),
+    ("outcomes", "reason"),
     [
-        pytest.param([PASSED], True, False, Verdict.VALID, id="passed"),
-        pytest.param([outcome()], True, False, Verdict.UNKNOWN, id="nothing tried"),
-        pytest.param([PASSED], False, False, Verdict.UNKNOWN, id="unfinished"),
-        pytest.param([], True, False, Verdict.UNKNOWN, id="no checks"),
-        pytest.param([PASSED, outcome(Status.ERROR)], True, False, Verdict.UNKNOWN, id="error"),
-        pytest.param([PASSED, outcome(Status.FAILED)], False, False, Verdict.INVALID, id="failed and unfinished"),
-        pytest.param([PASSED, outcome(Status.WARNING)], True, False, Verdict.VALID, id="warning"),
-        pytest.param([PASSED, outcome(Status.WARNING)], True, True, Verdict.INVALID, id="strict warning"),
+        ([], messages.NO_CHECK_SELECTED),
+        ([outcome()], messages.NOTHING_TESTED),
+        ([PASSED, replace(outcome(), label="other.py")], f"other.py: {messages.NOTHING_TESTED}"),
+        ([PASSED, outcome(Status.TIMED_OUT)], messages.checks_timed_out(1)),
     ],
 )
-def test_the_verdict_follows_from_the_outcomes(outcomes, is_finished, strict, verdict):
-    assert decide(outcomes, is_finished=is_finished, strict=strict) is verdict
+def test_an_unknown_verdict_has_a_reason(outcomes, reason):
+    assert decide(outcomes, is_finished=True, strict=True) is Verdict.UNKNOWN
+    assert explain_unknown(outcomes, strict=True) == [reason]
 
 
 def test_a_row_shows_the_scenarios_as_a_share_of_the_total():

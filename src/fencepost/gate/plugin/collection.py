@@ -19,8 +19,9 @@ from fencepost.base.notices import Notice
 from fencepost.gate.plugin.known import is_known, known_name
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages
-from fencepost.gate.report.outcomes import UNJUDGED, Outcome, failing_statuses
+from fencepost.gate.report.outcomes import UNJUDGED, Outcome
 from fencepost.gate.report.presentation import outcome_text
+from fencepost.gate.report.verdict import passes
 from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.protocol import TechniqueInfo
@@ -138,7 +139,7 @@ class CheckItem(pytest.Item):
 
     def runtest(self) -> None:
         strict = self.file.settings.strict
-        if self.outcome.result.status in failing_statuses(strict=strict):
+        if not passes(self.outcome.result.status, strict=strict):
             pytest.fail(outcome_text(self.outcome, strict=strict), pytrace=False)
 
 

@@ -27,7 +27,7 @@ from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, Outcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
-from fencepost.gate.report.verdict import decide, explain_blind_spots
+from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
 from fencepost.gate.results import Result, Status, Verdict
 from fencepost.gate.runner import RunnerContext
 
@@ -210,12 +210,10 @@ class GatePlugin:
 
     def _decide(self) -> Verdict:
         """Return the verdict. If it does not follow from the outcomes alone, add the reason to the errors."""
-        verdict = decide(self._outcomes, is_finished=not self._pending, strict=self._settings.strict)
-        if self._was_aborted:
-            return Verdict.INVALID if verdict is Verdict.INVALID else Verdict.UNKNOWN
-        has_errors = any(outcome.result.failed for outcome in self._outcomes)
-        if verdict is Verdict.UNKNOWN and not has_errors and not self._pending:
-            self._errors.append(messages.NOTHING_TESTED if self._outcomes else messages.NO_CHECK_SELECTED)
+        is_finished = not (self._pending or self._was_aborted)
+        verdict = decide(self._outcomes, is_finished=is_finished, strict=self._settings.strict)
+        if verdict is Verdict.UNKNOWN and is_finished:
+            self._errors += explain_unknown(self._outcomes, strict=self._settings.strict)
         if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
             self._errors.append(messages.FILE_CHANGED)
             return Verdict.UNKNOWN

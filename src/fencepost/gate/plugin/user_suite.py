@@ -15,6 +15,7 @@ from fencepost.gate.report import messages
 from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.presentation import outcome_text
+from fencepost.gate.report.verdict import passes
 from fencepost.gate.results import Check, Status, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.settings import RunSettings
@@ -46,7 +47,7 @@ def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
     """Fail or skip the current test, or return if the check passed."""
     __tracebackhide__ = True  # pytest then attributes a skip to the test
     result = outcome.result
-    if result.failed:
+    if not passes(result.status, strict=False):
         pytest.fail(outcome_text(outcome, verbose=verbose), pytrace=False)
     if result.status is Status.WARNING:
         _warn(outcome_text(outcome, verbose=verbose))
@@ -55,7 +56,7 @@ def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
     if outcome.is_accepted:
         pytest.xfail(f"accepted: {result.message}")
     if result.status is Status.TIMED_OUT:
-        pytest.skip(f"incomplete: timed out {result.message}")
+        pytest.skip(outcome_text(outcome))
     if result.status is Status.SKIPPED and not result.stats.tried_anything:
         pytest.skip(result.message)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.findings.accepted import Key
 from fencepost.findings.kinds import Kind
 from fencepost.gate.reproducer.standalone import standalone
-from fencepost.gate.results import Check, Result, Status
+from fencepost.gate.results import Check, Result
 
 UNJUDGED = "unjudged"
 """The technique name of an outcome that is not a real check, but explains why a whole file has no verdict."""
@@ -76,11 +76,3 @@ class Outcome:
 def path_of(test_id: str) -> Path:
     """Return the file in ``FILE`` or ``FILE::CHECK``."""
     return Path(test_id.partition("::")[0])
-
-
-def failing_statuses(*, strict: bool) -> set[Status]:
-    """Return the statuses that are reported as failures."""
-    statuses = {Status.FAILED, Status.ERROR}
-    if strict:
-        statuses.add(Status.WARNING)
-    return statuses

@@ -11,24 +11,60 @@ from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import Result, Status, Verdict
 
+_VERDICTS = {
+    Status.PASSED: Verdict.VALID,
+    Status.SKIPPED: Verdict.VALID,  # no machine and no target allows every technique; the verdict names the gap
+    Status.TIMED_OUT: Verdict.VALID,
+    Status.WARNING: Verdict.VALID,
+    Status.KNOWN: Verdict.VALID,
+    Status.ERROR: Verdict.UNKNOWN,
+    Status.FAILED: Verdict.INVALID,
+}
+_STRICT_VERDICTS = _VERDICTS | {Status.TIMED_OUT: Verdict.UNKNOWN, Status.WARNING: Verdict.INVALID}
+
+
+def best_verdict(status: Status, *, strict: bool) -> Verdict:
+    """Return the best verdict that a run can have if one of its checks ends with this status."""
+    return (_STRICT_VERDICTS if strict else _VERDICTS)[status]
+
+
+def passes(status: Status, *, strict: bool) -> bool:
+    """Return whether a check with this status counts as passed, in every report."""
+    return best_verdict(status, strict=strict) is Verdict.VALID
+
 
 def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> Verdict:
-    """Return the verdict on a run.
-
-    One failure makes the run ``INVALID``, and with ``strict``, so does one warning. Otherwise the verdict is
-    ``UNKNOWN`` if a check had an error, if the run is unfinished, or if no check tried anything. Any other run is
-    ``VALID``.
-    """
-    statuses = {outcome.result.status for outcome in outcomes}
-    if Status.FAILED in statuses or (strict and Status.WARNING in statuses):
+    """Return the verdict on a run. It is ``VALID`` only if the run finished, and tested and passed each file."""
+    verdicts = {best_verdict(outcome.result.status, strict=strict) for outcome in outcomes}
+    if Verdict.INVALID in verdicts:
         return Verdict.INVALID
-    if Status.ERROR in statuses or not is_finished:
+    if verdicts != {Verdict.VALID} or not is_finished or _untested_files(outcomes):
         return Verdict.UNKNOWN
-    # A check that stops at a warning may not have counted anything yet, but it clearly tried something.
-    if Status.WARNING in statuses or any(outcome.result.stats.tried_anything for outcome in outcomes):
-        return Verdict.VALID
-    # A check that stops at an accepted finding may have counted nothing. Its row says that not all was tried.
-    return Verdict.VALID if any(outcome.is_accepted for outcome in outcomes) else Verdict.UNKNOWN
+    return Verdict.VALID
+
+
+def explain_unknown(outcomes: Sequence[Outcome], *, strict: bool) -> list[str]:
+    """Return the reasons why a finished run is ``UNKNOWN``. There are none if a check has reported its own."""
+    if not outcomes:
+        return [messages.NO_CHECK_SELECTED]
+    if any(outcome.result.failed for outcome in outcomes):
+        return []
+    timeouts = sum(outcome.result.status is Status.TIMED_OUT for outcome in outcomes)
+    if timeouts and not passes(Status.TIMED_OUT, strict=strict):
+        return [messages.checks_timed_out(timeouts)]
+    if not any(map(_has_tested, outcomes)):
+        return [messages.NOTHING_TESTED]
+    return [f"{file}: {messages.NOTHING_TESTED}" for file in _untested_files(outcomes)]
+
+
+def _untested_files(outcomes: Sequence[Outcome]) -> list[str]:
+    tested = {outcome.file for outcome in outcomes if _has_tested(outcome)}
+    return sorted({outcome.file for outcome in outcomes} - tested)
+
+
+def _has_tested(outcome: Outcome) -> bool:
+    # A check that stops at a finding may not have counted anything yet.
+    return outcome.result.stats.tried_anything or outcome.result.status in (Status.WARNING, Status.KNOWN)
 
 
 def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:

@@ -12,9 +12,10 @@ from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import relative_path
 from fencepost.gate.explored import ExploredGroup, Workload, by_workload
-from fencepost.gate.report.outcomes import Outcome, failing_statuses
+from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
+from fencepost.gate.report.verdict import passes
 from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.results import Finding, JsonObject, Status
 
@@ -102,10 +103,8 @@ def render(run: Run) -> str:
 
 def _failed_test_ids(run: Run) -> list[str]:
     """Return what ``fencepost replay`` should run. An error about a whole file is not a check that could run again."""
-    statuses = failing_statuses(strict=run.strict)
-    return [
-        outcome.test_id for outcome in run.outcomes if outcome.result.status in statuses and not outcome.is_unjudged
-    ]
+    checks = [outcome for outcome in run.outcomes if not outcome.is_unjudged]
+    return [outcome.test_id for outcome in checks if not passes(outcome.result.status, strict=run.strict)]
 
 
 def _encode_row(row: Row) -> JsonObject:
