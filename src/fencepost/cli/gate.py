@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.host import IMPORT_ROOT, changed_environment
+from fencepost.base.host import changed_environment
 from fencepost.base.text import redact
 from fencepost.cli.options import GateOptions
 from fencepost.gate import plugin
@@ -130,12 +130,7 @@ def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
 
 
 def _pytest_environment() -> dict[str, str | None]:
-    # Fencepost may have been imported from the current directory, which runners do not search, so pass its location.
-    python_path = [str(IMPORT_ROOT)]
-    if inherited := os.environ.get("PYTHONPATH"):
-        python_path.append(inherited)
     return {
-        "PYTHONPATH": os.pathsep.join(python_path),
         # Installed plugins and pytest's variables are meant for the user's own tests, so turn them off.
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
         "PYTEST_ADDOPTS": None,

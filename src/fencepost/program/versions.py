@@ -22,7 +22,9 @@ def package_environment(directory: str) -> dict[str, str]:
     if not directory:
         return {}
     site_packages = next(Path(directory).glob("lib/python*/site-packages"), Path(directory))
-    return {"PYTHONPATH": str(site_packages.resolve())}
+    # The packages of the directory take precedence, but the modules of the user's project must still be found.
+    search_path = [str(site_packages.resolve()), os.environ.get("PYTHONPATH")]
+    return {"PYTHONPATH": os.pathsep.join(filter(None, search_path))}
 
 
 def python(folder: str) -> Callable[[str], None]:
@@ -32,11 +34,9 @@ def python(folder: str) -> Callable[[str], None]:
     """
     import subprocess  # noqa: PLC0415 - slow to import, and few reproducers need it
 
-    # The packages of the directory take precedence, but the modules of the user's project must still be found.
-    search_path = [*package_environment(folder).values(), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
     process = subprocess.Popen(  # noqa: S603 - this interpreter, with a constant program
         [sys.executable, "-c", INTERPRETER_LOOP],
-        env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, search_path))},
+        env=os.environ | package_environment(folder),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,

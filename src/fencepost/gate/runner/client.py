@@ -21,6 +21,7 @@ from fencepost.base.text import one_line
 from fencepost.gate.report import messages
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
+from fencepost.gate.runner.import_path import python_path
 from fencepost.gate.runner.protocol import LoadFailure, Message, MessageT, Ready
 from fencepost.gate.settings import RunSettings
 from fencepost.program.processes import signal_process_group
@@ -112,6 +113,7 @@ class Runner:
             **fork_safe_environment(),
             **self._inbox.environment,
             **self._context.policy.environment,
+            "PYTHONPATH": python_path(),
             "PYTHONHASHSEED": "0",  # a seed can only reproduce a run if sets iterate in the same order
         }
         return subprocess.Popen(  # noqa: S603 - our own module

@@ -96,8 +96,7 @@ class Confirmer:
         return [directory for directory in self._project_directories if directory in draft.import_roots]
 
     def _supervise(self, draft: Draft, check: Check) -> _Verdict:
-        # The job runs in another directory, so resolve the relative entries that the user has set.
-        inherited = [os.path.abspath(entry) for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
+        inherited = [entry for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
         hang_s = min(check.patience_s, ENDLESS_WAIT_S) if draft.waits_forever else check.patience_s
         job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=hang_s)
         hard_s = SETUP_TIMEOUT_S + _run_timeout_s(self._target) + MAX_SLEEP_S + check.patience_s

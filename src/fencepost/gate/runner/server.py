@@ -23,6 +23,7 @@ from fencepost.gate.report.endings import describe_error
 from fencepost.gate.results import Check
 from fencepost.gate.runner.call_suite import CallSuite
 from fencepost.gate.runner.confirmation import Confirmer
+from fencepost.gate.runner.import_path import report_hidden_modules
 from fencepost.gate.runner.loading import load, read_source
 from fencepost.gate.runner.protocol import LoadFailure, decode, encode, expect
 from fencepost.gate.runner.suite import Suite
@@ -122,6 +123,7 @@ def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack)
     supervisor = Supervisor(environment)
     cleanup.callback(supervisor.kill_orphans)
     target = load(source, environment, settings.exercise)
+    report_hidden_modules(source)
     if isinstance(target, WorkerTarget):
         return WorkerSuite(target, supervisor)
     return CallSuite(path, target, supervisor, Confirmer(target, supervisor, project_directories), settings)

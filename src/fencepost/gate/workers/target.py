@@ -7,11 +7,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from fencepost.base.host import IMPORT_ROOT
 from fencepost.gate.workers.bootstrap import BootstrapSettings
 from fencepost.gate.workers.config import prefer_this_python, read_config
 from fencepost.gate.workers.pending import Rows
-from fencepost.program.launcher import prepend_path
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.files.directory import restore_directory
 from fencepost.storage.guard.rules import guard
@@ -60,7 +58,6 @@ class WorkerTarget:
     def environment(self) -> dict[str, str]:
         """Return the environment for a new worker process. It inherits the variables that point to the storage."""
         environment = os.environ.copy()
-        prepend_path(environment, "PYTHONPATH", IMPORT_ROOT)
         if self.config.command:
             prefer_this_python(environment)
         # Many containers turn off the bytecode cache, and each worker would then take seconds to start. So turn the
