@@ -94,9 +94,9 @@ def test_compatible_versions_pass(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_pair_is_skipped_if_a_version_fails_alone(tmp_path):
+def test_the_pair_is_undecided_if_a_version_fails_alone(tmp_path):
     result = check_versions(tmp_path, taken_state="'READY'")  # the baseline is now one in which ``take`` finds nothing
-    assert result.status is Status.SKIPPED
+    assert result.status is Status.ERROR
     assert result.message.startswith("version 'old' fails by itself")
     assert not result.stats
 

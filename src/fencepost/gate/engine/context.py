@@ -12,6 +12,7 @@ from fencepost.gate.engine.deadline import Deadline
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.shrink import shrink_calls
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.results import SHORT
 from fencepost.gate.settings import RunSettings
@@ -65,6 +66,8 @@ class CheckContext:
     coverage: Coverage = field(default_factory=Coverage)
     output: list[str] = field(default_factory=list)
     """Lines for the user to read if the check passes."""
+    set_aside: Violation | None = None
+    """A violation that kept the technique from a trial. It is reported if the other trials find nothing."""
     current_session: Session | None = field(default=None, init=False)
     """The session whose steps are reported if a call hangs."""
 
@@ -122,9 +125,18 @@ class CheckContext:
         # Short scenarios that write come first: they find the most, and give the best reproducers.
         return sorted(chosen, key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
 
+    def reaches(self, scenario: Scenario) -> bool:
+        """Return whether the prefix of a scenario leads to its start. If a bug prevents that, set the bug aside."""
+        if self.session.verify_prefix(scenario):
+            return True
+        if self.set_aside is None:
+            prefix = self.session.snapshots.after(scenario.prefix).operations
+            self.set_aside = shrink_calls(self.session, self.deadline, prefix)
+        return False
+
     def set_up(self, scenario: Scenario) -> bool:
         """Return whether the prefix of a scenario leads to its start. If so, count the scenario."""
-        if not self.session.verify_prefix(scenario):
+        if not self.reaches(scenario):
             return False
         if self.part != SHORT:
             self.stats[SCENARIOS] += 1
@@ -133,7 +145,7 @@ class CheckContext:
     def short_scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
         for scenario in self.tracked(self._choose_short_scenarios(limit), "scenario"):
-            if self.session.verify_prefix(scenario):
+            if self.reaches(scenario):
                 yield scenario
 
     def _choose_short_scenarios(self, limit: int) -> list[Scenario]:

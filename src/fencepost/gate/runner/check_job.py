@@ -90,6 +90,8 @@ class CheckJob(Job[CheckReport]):
         _count_uncompared_effects(context)
 
         report = self._report_return(context) if error is None else self._report_error(context, error)
+        if report.result.status.found_nothing or not report.result.stopped_at_finding:
+            report = self._report_set_aside(context) or report
         coverage = context.coverage
         result = replace(
             report.result,
@@ -118,6 +120,13 @@ class CheckJob(Job[CheckReport]):
         report = self._report_violation(next(iter(self._passed_over.values())))
         return replace(report, result=replace(report.result, stopped_at_finding=False))
 
+    def _report_set_aside(self, context: CheckContext) -> CheckReport | None:
+        """Report the violation that the technique has set aside, unless it is accepted."""
+        violation = context.set_aside
+        if not _is_genuine_violation(violation, context.deadline) or self._pass_over(context.deadline, violation):
+            return None
+        return self._report_violation(violation)
+
     def describe_hang(self, activity: Activity) -> Hang:
         record_hang()
         diagnostic, draft = self._explain_unfinished(CallHangs(activity.call, self.check.patience_s))
@@ -139,7 +148,7 @@ class CheckJob(Job[CheckReport]):
     def _report_error(self, context: CheckContext, error: BaseException) -> CheckReport:
         check = self.check
         if isinstance(error, Unsupported):
-            return CheckReport(endings.skipped(error))
+            return self._report_masked_violation(context, error) or CheckReport(endings.skipped(error))
         if isinstance(error, ConfigError):
             return CheckReport(Result.from_config_error(error))
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from typing import Any
 
-from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.base.errors import ConfigError
 from fencepost.base.text import shorten
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
@@ -225,7 +225,7 @@ class DiskChecker:
             return self._start_trial(outage, steps).violation(observation.problem)
         if violation := self._find_violation(outage, steps, failure.required):
             return violation
-        raise Unsupported("the code returns different results each time that it opens the same files")
+        raise ConfigError("the code returns different results each time that it opens the same files")
 
     def _find_violation(
         self, outage: Outage, steps: list[TimelineStep], required: float, *, in_any_order: bool = False

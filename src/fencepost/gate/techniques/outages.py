@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
-from fencepost.base.errors import Unsupported
 from fencepost.findings.traces import CallTrace, Milestone
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.session import Session
@@ -18,7 +17,6 @@ from fencepost.gate.techniques.disk.strace import Message, wait_for_detach, wait
 from fencepost.gate.techniques.disk.units import Cutoffs
 from fencepost.gate.techniques.forked_calls import portable_tickets
 from fencepost.gate.violations.problems import ProcessExited
-from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.base import CLOSE, Call
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
@@ -94,17 +92,12 @@ def _trace(name: str, function: Callable[[], object], pipe: Connection) -> Opera
 
 
 def _require_correct_results(session: Session, operations: Sequence[Operation]) -> None:
-    """Raise if the calls failed even without a power loss. Reporting that is the job of ``replay``."""
-    model = session.target.model
-    if final_states(model, in_sequence(operations)):
+    """Raise ``Violation`` if the calls failed even without a power loss. No other check may make the same calls."""
+    if final_states(session.target.model, in_sequence(operations)):
         return
-    # After a ``Violation``, the check is repeated with a variant of the model, or with more time for the cleanup of a
-    # cancelled call. So raise one if either could help.
-    if model.variants or any(isinstance(operation.call, CancelledCall) for operation in operations):
-        trial = Trial(session)
-        for operation in operations:
-            trial.check(operation)
-    raise Unsupported("a call returns a wrong result even without a power loss; see the replay checks")
+    trial = Trial(session)
+    for operation in operations:
+        trial.check(operation)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,7 +13,7 @@ import itertools
 import math
 from collections.abc import Iterable, Sequence
 
-from fencepost.base.errors import Unsupported
+from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.stats import Stat
@@ -80,7 +80,7 @@ def _check(context: CheckContext, run: RecordedRun, first_call: int) -> None:
     except Violation as violation:  # the runner reports this one if the search runs out of time
         if context.deadline.has_expired:
             raise
-        with contextlib.suppress(Unsupported):
+        with contextlib.suppress(ConfigError):
             on_ext4 = _Search(context, run, checker, first_call, on_ext4=True).find_failure()
             if on_ext4 is None:
                 raise checker.violation(failure, is_hidden_by_ext4=True) from violation

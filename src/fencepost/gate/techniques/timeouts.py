@@ -57,7 +57,7 @@ def check_timeouts(context: CheckContext) -> None:
 def _check_scenarios(context: CheckContext) -> None:
     scenarios = [each for each in context.exploration.short_scenarios if _must_wait(context.target, each)]
     for number, scenario in enumerate(context.tracked(scenarios, "scenario")):
-        if context.session.verify_prefix(scenario):
+        if context.reaches(scenario):
             opening = _statements_of_open(context, scenario)
             if number == 0:  # they are the same in all scenarios
                 _lock_before_each(context, scenario, range(1, min(opening, MAX_STATEMENTS) + 1))

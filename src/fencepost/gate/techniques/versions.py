@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from fencepost.base.errors import Unsupported
+from fencepost.base.errors import ConfigError
 from fencepost.gate.diagnosis.diagnose import diagnose
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
@@ -41,7 +41,8 @@ class Versions(Technique):
                 context.stats.clear()  # the pair has not been tried
                 diagnostic = diagnose(violation, context.target)
                 name = f"version {version!r}" if version else "the installed version"
-                raise Unsupported(f"{name} fails by itself: {diagnostic.difference or diagnostic.message}") from None
+                problem = diagnostic.difference or diagnostic.message
+                raise ConfigError(f"{name} fails by itself: {problem}; fix it, or remove it from VERSIONS") from None
         _run_pair(context, (old, new), context.effort)
 
 

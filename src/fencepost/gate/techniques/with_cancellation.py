@@ -68,7 +68,7 @@ class _Combination:
         return [
             scenario
             for operation, scenario in shortest.items()
-            if context.target.is_coroutine(operation) and context.session.verify_prefix(scenario)
+            if context.target.is_coroutine(operation) and context.reaches(scenario)
         ]
 
     def _try(self, scenario: Scenario, moments: tuple[int, ...]) -> bool:

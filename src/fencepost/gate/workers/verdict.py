@@ -215,6 +215,8 @@ class _EventCheck:
         if job is None:
             return
         if not run.clock.moves_storage and not self._delay:
+            if self._stall or self._stale_action or run.duplicated_job():
+                return  # the fate of the job is undecided, but that must not hide another problem
             raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
         if self._worker.process.poll() is None:  # its heartbeat may be what keeps others from taking the job
             worker_events.kill_worker(run.deployment, self._worker, self._config.lease_s)
