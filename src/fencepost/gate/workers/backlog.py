@@ -43,5 +43,8 @@ def _run(target: WorkerTarget, baseline: Baseline, directory: Path, backlog_s: f
             deployment.settle()
         if duplicate := run.repeated_job():
             return run.evidence(duplicate, fault=None)
-        lost_job = wait_for_recovery(run)
-        return run.evidence(JobLost(lost_job), fault=None) if lost_job else None
+        if lost_job := wait_for_recovery(run):
+            return run.evidence(JobLost(lost_job), fault=None)
+        if backlog_s and not run.have_workers_competed():  # the run without a backlog only explains a duplicate
+            raise Unsupported(messages.NO_OVERLAP)
+        return None

@@ -37,6 +37,8 @@ class Evidence:
     failing: Failing | None = None
     backlog_s: float = 0
     """How long the jobs had waited when the first worker started."""
+    barrier_s: float = 0
+    """How long the first jobs of concurrent workers could wait for each other."""
     history: History
     jobs: tuple[str, ...]
     guarantee: Guarantee

@@ -1,6 +1,7 @@
 """Queries on the records of a run: which step a fault struck, what preceded a job, and where in the code."""
 
 import itertools
+import re
 import signal
 from collections.abc import Iterable, Sequence
 
@@ -22,6 +23,7 @@ from fencepost.program.statement_labels import is_subscription
 from fencepost.program.worker_protocol import WorkerFailpointKind
 
 CONTEXT_STATEMENTS = 4  # enough for a transaction that claims a job: BEGIN, SELECT, UPDATE, COMMIT
+TIME_OR_ID = re.compile(r"[0-9a-f-]*\d[0-9a-f-]*")  # what may differ between two polls of a worker
 
 
 class History:
@@ -93,6 +95,25 @@ class History:
         end = starts[workers] if workers < len(starts) else len(self.records)
         steps = [step for position, step in self.steps.items() if position < end]
         return {step.subject for step in steps if step.kind is WorkerFailpointKind.JOB_DONE}
+
+    def have_competed(self, job_count: int) -> bool:
+        """Return whether two workers were looking for jobs while at least half of them were still to complete.
+
+        A worker shows that by starting a job or, if another one has prefetched them all, by repeating a statement.
+        """
+        executed = set()
+        looking = set()
+        completions = 0
+        for step in self.steps.values():
+            statement = (step.worker, TIME_OR_ID.sub("", step.subject), step.stack)
+            if step.kind is WorkerFailpointKind.JOB_START or statement in executed:
+                looking.add(step.worker)
+            executed.add(statement)
+            if step.kind is WorkerFailpointKind.JOB_DONE:
+                completions += 1
+            if completions > job_count / 2:
+                break
+        return len(looking) > 1
 
     def statements_before(self, position: int) -> list[int]:
         """Return the positions of the last statements before a step, back to the previous job of its worker.

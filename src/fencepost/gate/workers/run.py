@@ -33,6 +33,7 @@ QUIET_S = 1.5  # workers get their usual time and this much more to settle
 RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for abandoned jobs only every few seconds
 # The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
 MAX_WORKERS_PER_RUN = 4
+LATE_START_S = 10  # the extra time for a worker that starts more slowly than the first one
 JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
 ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
 
@@ -66,6 +67,10 @@ class WorkerTraits:
     def barrier_s(self, lease_s: float) -> float:
         """Return how long the first jobs of concurrent workers may wait for each other. No lease may expire."""
         return 0 if self.has_long_jobs else min(self.settle_s, lease_s / 2)  # long jobs overlap anyway
+
+    def late_barrier_s(self, lease_s: float) -> float:
+        """Like ``barrier_s``, for workers that have missed that barrier."""
+        return max(self.barrier_s(lease_s), min(self.settle_s + LATE_START_S, lease_s / 2 - self.usual_s))
 
 
 class WarpedClock(DeploymentClock):
@@ -192,6 +197,9 @@ class WorkerRun:
             server=self.target.storage.kind,
             pending_words=frozenset(self.stored_pending_words()),
         )
+
+    def have_workers_competed(self) -> bool:
+        return History(self.deployment.history.read()).have_competed(len(self.jobs))
 
     def completions(self) -> dict[str, int]:
         """Return how often each job has completed."""

@@ -167,7 +167,7 @@ def _steps(
         steps = [*_failing(evidence), "deployment.start_worker()", "deployment.settle()", *_backoff(evidence)]
         return [*steps, *[f"deployment.start_successor(delay_s={_lease(config)})"] * min(workers - 1, 2)], []
     if fault is None:
-        timeout_s = traits.barrier_s(config.lease_s)
+        timeout_s = evidence.barrier_s or traits.barrier_s(config.lease_s)
         steps = [f"workers = deployment.start_together({workers}, timeout_s={timeout_s:.1f})", "deployment.settle()"]
         if traits.has_long_jobs and workers > 1:
             steps.append("deployment.settle()  # the second round of jobs")

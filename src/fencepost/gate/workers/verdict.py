@@ -1,6 +1,7 @@
 """The checks of a whole worker: in the end, each job must have completed as often as ``PROMISE`` says."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import assert_never
 
@@ -81,24 +82,37 @@ def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
 def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
     """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
 
-    ``directory`` is an unused scratch directory.
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if the workers never compete for the jobs.
     """
     traits = baseline.traits
-    with start_run(target, directory, concurrent_jobs(baseline), target.config.guarantees[TOGETHER], traits) as run:
-        workers = run.deployment.start_together(CONCURRENT_WORKERS, traits.barrier_s(target.config.lease_s))
-        # A worker may still crash when all jobs are complete, so do not end this wait early.
-        run.deployment.wait(traits.settle_s)
-        if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
-            run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
+    config = target.config
+    jobs = concurrent_jobs(baseline)
+    # The short barrier goes first, because the real lease may be shorter than the check file says.
+    for barrier_s in (traits.barrier_s(config.lease_s), traits.late_barrier_s(config.lease_s)):
+        with start_run(target, new_directory(directory), jobs, config.guarantees[TOGETHER], traits) as run:
+            if evidence := _run_together(run, barrier_s):
+                return replace(evidence, barrier_s=barrier_s)
+            if baseline.duplicate or run.have_workers_competed():
+                return baseline.duplicate
+    raise Unsupported(messages.NO_OVERLAP)
 
-        problems: list[Problem | None] = []
-        # While the workers repeat one long job, the others are only waiting for their turn.
-        if not (traits.has_long_jobs and run.duplicated_job()) and (job := _job_that_never_completes(run)):
-            problems.append(JobLost(job))
-        problems.append(run.duplicated_job())
-        problems.extend(_crash_of(run, worker) for worker in workers)
-        problems.append(run.repeated_job())
-        return _evidence(run, problems, fault=None) or baseline.duplicate
+
+def _run_together(run: WorkerRun, barrier_s: float) -> Evidence | None:
+    traits = run.traits
+    workers = run.deployment.start_together(CONCURRENT_WORKERS, barrier_s)
+    # A worker may still crash when all jobs are complete, so do not end this wait early.
+    run.deployment.wait(traits.settle_s)
+    if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
+        run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
+
+    problems: list[Problem | None] = []
+    # While the workers repeat one long job, the others are only waiting for their turn.
+    if not (traits.has_long_jobs and run.duplicated_job()) and (job := _job_that_never_completes(run)):
+        problems.append(JobLost(job))
+    problems.append(run.duplicated_job())
+    problems.extend(_crash_of(run, worker) for worker in workers)
+    problems.append(run.repeated_job())
+    return _evidence(run, problems, fault=None)
 
 
 def _job_that_never_completes(run: WorkerRun) -> str | None:

@@ -1,0 +1,43 @@
+"""``together`` passes only if its workers have competed for the jobs."""
+
+import pytest
+
+from fencepost.gate.runner import Check, Status
+from tests.gate.workers.check_files import MARKING_WORKER, PEEKING_WORKER, SQLITE_QUEUE, runner_for
+
+pytestmark = pytest.mark.slow
+
+LATE_START = """
+import os
+_work = worker
+
+def worker():
+    try:
+        os.mkdir("first")
+    except FileExistsError:
+        {}
+    _work()
+"""
+PREFETCHING_WORKER = """
+def worker():
+    con = connect()
+    while True:
+        for (name,) in con.execute(f"DELETE FROM jobs WHERE id < {time.time()} RETURNING name").fetchall():
+            did(name)
+        time.sleep(0.05)
+"""
+
+
+@pytest.mark.parametrize(
+    ("worker", "part", "status"),
+    [
+        pytest.param(PEEKING_WORKER + LATE_START.format("time.sleep(5)"), "1", Status.FAILED, id="late and racy"),
+        pytest.param(MARKING_WORKER + LATE_START.format("time.sleep(5)"), "1", Status.PASSED, id="late and correct"),
+        pytest.param(PEEKING_WORKER + LATE_START.format("return"), "1", Status.SKIPPED, id="alone"),
+        pytest.param(PEEKING_WORKER + LATE_START.format("return"), "backlog", Status.SKIPPED, id="backlog alone"),
+        pytest.param(PREFETCHING_WORKER, "1", Status.PASSED, id="one takes all"),
+    ],
+)
+def test_the_status_of_workers_that_miss_the_barrier(worker, part, status, tmp_path):
+    with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
+        assert runner.run(Check("together", part)).status is status
