@@ -4,13 +4,26 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, Status
+from fencepost.gate.techniques.crowd import CALLS
 from fencepost.gate.techniques.threads import RIVAL_CALLS
 from tests.check_files import write_check_file
+from tests.cli.helpers import INBOX
 from tests.gate.techniques.counters import counter
 from tests.gate.techniques.support import assert_passed, check_source, replace_once, run_reproducer
 
 NO_LOCK = "contextlib.nullcontext()"
 THREADS = "THREADS = True\n"
+
+# This is what a single CPU usually does, but not reliably.
+ONE_AFTER_ANOTHER = """
+from fencepost.gate.techniques import threads as _technique
+_technique.at_once = lambda call, other: (call(), other())
+"""
+ON_ONE_CPU = """
+import os
+if hasattr(os, "sched_setaffinity"):
+    os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
+"""
 
 ASYNC_OPEN = """
 async def open(path):
@@ -37,6 +50,16 @@ def test_a_lost_update_is_found_at_full_speed(tmp_path):
     # Without a second idle CPU, the other thread runs only while this one blocks, so let it block after its read.
     source = replace_once(counter(lock=NO_LOCK), ".fetchone()[0]", ".fetchone()[0]; threading.Event().wait(0.01)")
     assert check_threads(tmp_path, source, "full speed").status is Status.FAILED
+
+
+def test_a_lost_update_is_found_although_no_calls_overlap_at_full_speed(tmp_path):
+    assert check_threads(tmp_path, counter(lock=NO_LOCK) + ONE_AFTER_ANOTHER, "full speed").status is Status.FAILED
+
+
+def test_a_crowd_goes_on_until_calls_have_overlapped(tmp_path):
+    result = check_source(tmp_path, INBOX.read_text() + ON_ONE_CPU, Check("crowd", "1", effort=0.01))
+    assert_passed(result)
+    assert result.stats[CALLS] > 0
 
 
 @pytest.mark.slow

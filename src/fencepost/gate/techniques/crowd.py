@@ -19,6 +19,7 @@ from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.crowd_process import LOCK_TIMEOUT_MS, CloseHandle, MakeCall, serve
 from fencepost.gate.techniques.crowd_rounds import RoundDrawer
 from fencepost.gate.techniques.forked_calls import receive_operation
+from fencepost.gate.techniques.overlap import have_overlapped
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
@@ -38,6 +39,7 @@ MAX_POSSIBLE_STATES = 24  # with more possible states, the model allows almost a
 HISTORY_NOUN = "history"
 CLOSE_ACTIVITY = "close()"
 ROUND_REMARK = "the following calls ran concurrently"
+NO_OVERLAP = "no two calls ever ran at the same time"
 
 CALLS = Stat("calls at the same time", plural="concurrent calls", singular="concurrent call")
 KILLS = Stat("killed meanwhile", plural="kills")
@@ -56,6 +58,13 @@ class Crowd(ScenarioTechnique):
             for number in context.tracked(range(round(HISTORIES * context.effort)), HISTORY_NOUN):
                 # Short histories come first, because their failures are easier to read.
                 processes.run_history(rounds=1 + number % MAX_ROUNDS, never_opened=number % 2 == 1)
+            for _ in range(HISTORIES):  # at a low effort, or on a single CPU, no calls may have overlapped so far
+                if processes.have_overlapped:
+                    break
+                processes.run_history(rounds=MAX_ROUNDS)
+            if not processes.have_overlapped:
+                del context.stats[CALLS]
+                context.coverage.gap = NO_OVERLAP
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         """Run one history. If the scenario's call is cancelled, cancel some calls of that operation in the same way."""
@@ -72,6 +81,7 @@ class _Processes:
         self._session = context.session
         self._cancelled = cancelled
         self._forks: list[Fork] = []
+        self.have_overlapped = False
 
     def close(self) -> None:
         while self._forks:
@@ -135,6 +145,7 @@ class _Processes:
         session.clock.advance((session.clock.real_ns() - started_ns) / 1e9 + GAP_BETWEEN_ROUNDS_S)
         session.storage.wait_until_idle(session.directory)
 
+        self.have_overlapped |= have_overlapped(operations)
         self._context.stats[CALLS] += len(calls)
         self._context.stats[KILLS] += len(killed)
         if len(calls) > 1:

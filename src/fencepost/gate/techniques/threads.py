@@ -2,7 +2,7 @@
 
 The first thread pauses at each moment that ``moments`` finds. In every other round, the second thread pauses too, until
 the first call returns. If one thread has to wait for the other, both continue. Threads can also switch within a C
-function, so one part lets both run at full speed.
+function, so one part lets both run at full speed. If they hardly overlap that way, it falls back on pausing.
 
 Some sequential order of the calls must explain their results, the final state, and the next call on the handle.
 """
@@ -21,6 +21,7 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
 from fencepost.gate.techniques.moments import Moment, moments_of
+from fencepost.gate.techniques.overlap import have_overlapped
 from fencepost.gate.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.gate.violations.timeline import Fault, FaultEvent
 from fencepost.model.base import Call, Raised
@@ -32,6 +33,7 @@ from fencepost.program.threads import at_once, preempt_at_moment
 MAX_SCENARIOS = 8
 ROUNDS = 4  # each round draws new rivals
 RACES_PER_ROUND = 40  # at full speed, the calls rarely overlap, so try many times
+MIN_OVERLAPS = RACES_PER_ROUND * ROUNDS // 2  # fewer calls than this overlap by accident, even on one CPU
 FULL_SPEED = "full speed"
 SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
 
@@ -52,8 +54,16 @@ class Threads(Technique):
             for scenario in scenarios:
                 if context.target.model.between(scenario.before, scenario.call):
                     continue  # the call commits more than once, so it is not atomic: ``interleave`` checks it
-                moments = [None] * RACES_PER_ROUND if at_full_speed else moments_of(session, scenario)
-                _race_at_each_moment(context, scenario, moments)
+                if at_full_speed and _overlaps_at_full_speed(context, scenario):
+                    continue
+                _race_at_each_moment(context, scenario, moments_of(session, scenario))
+
+
+def _overlaps_at_full_speed(context: CheckContext, scenario: Scenario) -> bool:
+    """Race at full speed, and return whether enough calls have overlapped."""
+    before = context.stats[RIVAL_CALLS]
+    _race_at_each_moment(context, scenario, [None] * RACES_PER_ROUND)
+    return context.stats[RIVAL_CALLS] - before >= MIN_OVERLAPS
 
 
 def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Sequence[Moment | None]) -> None:
@@ -70,7 +80,7 @@ def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Seq
 def _race(
     session: Session, scenario: Scenario, moment: Moment | None, rival_pause: Moment | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """Run the rivals in a second thread, at this moment or, with None, at full speed. Return their operations."""
+    """Run the rivals in a second thread, at this moment or, with None, at full speed. Return those that raced."""
     trial = Trial(session, scenario)
     own_operations: list[Operation] = []
     rival_operations: list[Operation] = []
@@ -99,6 +109,8 @@ def _race(
         (operation,) = own_operations
         trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
         trial.check_recovery(clients=[FIRST_CLIENT])
+    if moment is None:
+        return [rival for rival in rival_operations if have_overlapped([*own_operations, rival])]
     return rival_operations
 
 
