@@ -25,6 +25,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, printable_lines
 from fencepost.cli.options import GateOptions
 from fencepost.cli.parser import parse_command_line
+from fencepost.gate.report.files import create_results_directory
 from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES
@@ -58,7 +59,7 @@ def main(words: list[str]) -> int:
     print(f"seed {seed} (--seed {seed} repeats this run)", flush=True)
     words = [f"--seed={seed}", *words]
     results = Path(options.results)
-    results.mkdir(parents=True, exist_ok=True)
+    create_results_directory(results)
     with (results / LOG_NAME).open("w", buffering=1, encoding="utf-8", errors="backslashreplace") as log:
         run = Run(log)
         try:

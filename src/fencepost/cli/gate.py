@@ -14,6 +14,7 @@ from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report.acceptance import Acceptance
+from fencepost.gate.report.files import create_results_directory
 from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import Verdict, random_seed
@@ -33,7 +34,7 @@ def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
     _validate_files(selections)
     results = Path(os.path.abspath(options.results))
     run_settings = _run_settings(options, results)
-    results.mkdir(parents=True, exist_ok=True)  # fail now rather than after the checks
+    create_results_directory(results)  # fail now rather than after the checks
 
     settings = GateSettings(
         seed=_seed(options, previous),

@@ -82,6 +82,12 @@ def test_an_existing_gitignore_is_kept(tmp_path):
     assert (tmp_path / ".gitignore").read_text() == "mine\n"
 
 
+def test_git_ignores_a_new_directory_but_not_one_of_the_user(tmp_path):
+    write_results(run_of(directory=tmp_path / "new"))
+    write_results(run_of(directory=tmp_path))
+    assert list(tmp_path.rglob(".gitignore")) == [tmp_path / "new" / ".gitignore"]
+
+
 def test_each_bug_gets_its_own_evidence(tmp_path):
     outcomes = [
         found(name="interleave[a]"),

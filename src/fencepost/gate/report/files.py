@@ -2,11 +2,19 @@
 
 import contextlib
 from collections.abc import Iterator
+from pathlib import Path
 
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.gate.report import page, summary, verdict_json
 from fencepost.gate.report.reproducers import PREFIX
 from fencepost.gate.report.run import Run
+
+
+def create_results_directory(directory: Path) -> None:
+    """Create the directory if it is missing. Git ignores it, unless it may hold files of the user's."""
+    directory.mkdir(parents=True, exist_ok=True)
+    if not any(directory.iterdir()):
+        (directory / ".gitignore").write_text("*\n")
 
 
 def write_results(run: Run) -> list[str]:
@@ -15,13 +23,10 @@ def write_results(run: Run) -> list[str]:
     Raise ``OSError`` if the verdict cannot be written. Return a message for anything else that cannot be written.
     """
     directory = run.directory
-    directory.mkdir(parents=True, exist_ok=True)
+    create_results_directory(directory)
     (directory / verdict_json.FILE_NAME).write_text(verdict_json.render(run), encoding="utf-8")
 
     failures: list[str] = []
-    with _noting_failure(".gitignore", failures):
-        if not (directory / ".gitignore").exists():  # the directory may be one of the user's own
-            (directory / ".gitignore").write_text("*\n")
     for report in (summary, page):
         with _noting_failure(report.FILE_NAME, failures):
             (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
