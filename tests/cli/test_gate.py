@@ -157,6 +157,14 @@ def test_replay_repeats_the_failures_until_they_are_fixed(tmp_path, broken_inbox
     assert fencepost(tmp_path, "replay").stdout == "nothing to replay: no check failed in the previous run\n"
 
 
+def test_replay_does_not_pass_after_a_run_that_checked_nothing(tmp_path):
+    (tmp_path / "empty.py").touch()
+    gate(tmp_path, "empty.py")
+    process = fencepost(tmp_path, "replay")
+    assert process.returncode == 2
+    assert "the previous run did not pass" in process.stdout
+
+
 def test_replay_needs_a_report(tmp_path):
     assert fencepost(tmp_path, "replay", "nowhere").returncode == 2
 

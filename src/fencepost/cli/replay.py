@@ -15,6 +15,8 @@ def run(options: ReplayOptions) -> int:
     if previous is None:
         raise ConfigError(f"no readable {FILE_NAME} in {options.previous_results}; run `fencepost gate` first")
     if not previous.failed:
+        if not previous.is_valid:
+            raise ConfigError("the previous run did not pass, but has no check to replay; run `fencepost gate` again")
         print(messages.NOTHING_TO_REPLAY)
         return Verdict.VALID.exit_status
     gate_options = replace(

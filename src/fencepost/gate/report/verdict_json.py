@@ -17,7 +17,7 @@ from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
 from fencepost.gate.report.verdict import passes
 from fencepost.gate.reproducer.standalone import standalone
-from fencepost.gate.results import Finding, JsonObject, Status
+from fencepost.gate.results import Finding, JsonObject, Status, Verdict
 
 FILE_NAME = "verdict.json"
 
@@ -73,13 +73,16 @@ class PreviousRun:
     seed: int
     effort: float
     strict: bool
+    is_valid: bool
 
 
 def read_previous_run(directory: str) -> PreviousRun | None:
     """Return the run that wrote this results directory, or None if there is no readable report."""
     try:
         data = json.loads(Path(directory, FILE_NAME).read_text(encoding="utf-8"))
-        return PreviousRun(data["failed"], data["seed"], data["effort"], data["strict"])
+        return PreviousRun(
+            data["failed"], data["seed"], data["effort"], data["strict"], data["verdict"] == Verdict.VALID
+        )
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
