@@ -112,7 +112,7 @@ def test_the_gate_and_the_plugin_keep_the_entries_of_each_other(tmp_path):
 
 def test_an_entry_is_stale_once_its_bug_is_fixed_and_accept_removes_it(tmp_path):
     (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks"))
-    gate(tmp_path, RACES, "--seed", 1, "--accept")
+    gate(tmp_path, RACES, "--effort", 0.1, "--seed", 1, "--accept")
     (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks", "views"))
     (entry,) = entries(tmp_path)
     stale = f"{RACES} no longer shows {entry['kind']} in {FILE}::count_view"

@@ -42,9 +42,24 @@ _FINDING_TYPES = {
     "reason": str,
 }
 _UNSUPPORTED_TYPES = {"endpoint": str, "obstacles": list, "test": str, "reason": str}
-_GATE_TYPES = {"place": str, "kind": str, "trigger": str, "file": str, "check": str, "reason": str}
-_DEFAULTS = {"note": False, "reason": "", "obstacles": (), "affects": (), "pair": False, "budget": 0, "other_tests": ()}
-_TYPE_NAMES = {str: "a string", int: "a number", bool: "true or false", list: "a list of strings that is not empty"}
+_GATE_TYPES = {"place": str, "kind": str, "trigger": str, "file": str, "check": str, "effort": float, "reason": str}
+_DEFAULTS = {
+    "effort": 0.0,
+    "note": False,
+    "reason": "",
+    "obstacles": (),
+    "affects": (),
+    "pair": False,
+    "budget": 0,
+    "other_tests": (),
+}
+_TYPE_NAMES = {
+    float: "a number such as 1.0",
+    str: "a string",
+    int: "a number",
+    bool: "true or false",
+    list: "a list of strings that is not empty",
+}
 
 
 class Hazard(StrEnum):
@@ -114,6 +129,8 @@ class AcceptedGateFinding:
     """The check file, relative to the project."""
     check: str
     """The check that found it, which tells whether a run has looked for it."""
+    effort: float = 0
+    """The effort of that check. An entry of release 0.7 has none."""
     reason: str = ""
 
 
@@ -206,7 +223,9 @@ def _entry(name: str, table: object) -> Accepted:
 def _gate_finding(table: object) -> AcceptedGateFinding:
     values = _values(table, _GATE_TYPES)
     key = Key(values["place"], values["kind"], values["trigger"])
-    return AcceptedGateFinding(key=key, file=values["file"], check=values["check"], reason=values["reason"])
+    return AcceptedGateFinding(
+        key=key, file=values["file"], check=values["check"], effort=values["effort"], reason=values["reason"]
+    )
 
 
 def _finding(table: object) -> AcceptedFinding:
@@ -261,9 +280,11 @@ def _choice(choices: Collection[str], name: str, value: str) -> str:
 
 def _table(entry: Accepted) -> str:
     if isinstance(entry, AcceptedGateFinding):
-        values = (*entry.key, entry.file, entry.check, entry.reason)
-        lines = [f"{name} = {_string(value)}" for name, value in zip(_GATE_TYPES, values, strict=True)]
-        return "\n".join(["[[gate]]", *lines, ""])
+        values = (*entry.key, entry.file, entry.check)
+        lines = [f"{name} = {_string(value)}" for name, value in zip(_GATE_TYPES, values, strict=False)]
+        if entry.effort:
+            lines.append(f"effort = {float(entry.effort)}")
+        return "\n".join(["[[gate]]", *lines, f"reason = {_string(entry.reason)}", ""])
     if isinstance(entry, AcceptedEndpoint):
         lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}", *_list("obstacles", entry.obstacles)]
     else:

@@ -239,6 +239,13 @@ class Result:
         """Whether this result rules out the verdict ``valid``. As in pytest, that includes errors."""
         return self.status in (Status.FAILED, Status.ERROR)
 
+    @property
+    def is_complete(self) -> bool:
+        """Whether the check has tried all that it had to try. Only then does it show that a bug is gone."""
+        if self.status is Status.PASSED:
+            return self.stats.tried_anything
+        return not (self.is_applicable and self.stopped_at_finding)
+
     def printable(self) -> Self:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
         return replace(

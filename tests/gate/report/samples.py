@@ -10,6 +10,7 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.results import Check, Finding, Reproduction, Result, Status, Verdict
+from fencepost.gate.stats import STEPS, Stats
 
 PROJECT = Path.cwd()
 READ = Location(str(PROJECT / "settings.py"), 12, "Settings.all", "return json.loads(self.path.read_text())")
@@ -72,6 +73,12 @@ def found(
     """Return the outcome of a check with a finding. ``details`` are fields of the ``Finding``."""
     finding = Finding(diagnostic=diagnostic, **{"reproduction": Reproduction.CONFIRMED} | details)
     return outcome_of(name, Result(status, diagnostic.message, list(reproducer), finding), file)
+
+
+def ended(status: Status = Status.PASSED, name: str = "interleave[short]", *, effort: float = 1) -> Outcome:
+    """Return the outcome of a check that has tried something, and has no finding."""
+    outcome = outcome_of(name, Result(status, stats=Stats({STEPS: 1})))
+    return replace(outcome, check=replace(outcome.check, effort=effort))
 
 
 def outcome_of(name: str, result: Result, file: str = "check_settings.py") -> Outcome:

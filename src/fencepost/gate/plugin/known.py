@@ -47,12 +47,13 @@ def _passes(name: str, outcomes: Sequence[Outcome]) -> bool:
     file_outcomes = [outcome for outcome in outcomes if _matches_file(name, outcome.path)]
     if not file_outcomes:
         return False  # the file was not part of this run
-    statuses = {outcome.result.status for outcome in file_outcomes if outcome.check.technique == _technique_of(name)}
-    if not statuses:
+    results = [outcome.result for outcome in file_outcomes if outcome.check.technique == _technique_of(name)]
+    if not results:
         return True  # the technique does not apply to the file, so the entry is stale
-    if Status.KNOWN in statuses or Status.TIMED_OUT in statuses:
-        return False
-    return Status.PASSED in statuses  # a skipped check proves nothing: strace may be missing, for example
+    # The failure may be in what a check has left out: strace may be missing, for example.
+    has_gap = any(result.status is Status.SKIPPED and result.is_applicable for result in results)
+    statuses = {result.status for result in results}
+    return Status.PASSED in statuses and not has_gap and statuses.isdisjoint({Status.KNOWN, Status.TIMED_OUT})
 
 
 def _matches_file(name: str, path: Path) -> bool:

@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.findings.accepted import FILE_NAME, AcceptedGateFinding, Key, read_accepted, update_accepted
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import find_pyproject
-from fencepost.gate.report.keys import covers, key_of
+from fencepost.gate.report.keys import covers, key_of, with_general_kinds
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import Status
 from fencepost.gate.settings import RunSettings
@@ -25,7 +25,8 @@ class Acceptance:
 
     def added_to(self, settings: RunSettings, file: Path) -> RunSettings:
         """Return the settings with which the checks of a file go on past its accepted findings."""
-        return replace(settings, accepted=self._keys(file), project=str(self._project))
+        keys = tuple(key for entry in self._entries_of(file) for key in _accepted_keys(entry))
+        return replace(settings, accepted=keys, project=str(self._project))
 
     def judge(self, outcome: Outcome, file: Path, *, accept_all: bool = False) -> Outcome:
         """Give a failure its key, and make it a known failure if it is accepted."""
@@ -34,11 +35,11 @@ class Acceptance:
             return outcome
         if finding.framework or finding.diagnostic.kind is Kind.CHANGED_RESULT:
             return outcome  # a key would also cover a bug of the user's at that place, or every later change
-        key = key_of(finding.diagnostic, outcome.check, self._project)
+        outcome = replace(outcome, key=key_of(finding.diagnostic, outcome.check, self._project))
         is_newly_accepted = accept_all and outcome.result.status is Status.FAILED
-        if is_newly_accepted or any(covers(accepted, key) for accepted in self._keys(file)):
-            return replace(outcome, key=key, is_accepted=True, result=replace(outcome.result, status=Status.KNOWN))
-        return replace(outcome, key=key)
+        if is_newly_accepted or any(_accepts(entry, outcome) for entry in self._entries_of(file)):
+            return replace(outcome, is_accepted=True, result=replace(outcome.result, status=Status.KNOWN))
+        return outcome
 
     def stale_entries(self, outcomes: Sequence[Outcome]) -> list[AcceptedGateFinding]:
         """Return the entries that were looked for in vain. ``outcomes`` must have all checks of their files."""
@@ -47,28 +48,37 @@ class Acceptance:
     def update(self, outcomes: Sequence[Outcome], stale: Sequence[AcceptedGateFinding]) -> str:
         """Add the newly accepted findings to the file, remove the stale entries, and describe the change."""
         new: list[AcceptedGateFinding] = []
-        found = [
-            AcceptedGateFinding(key=outcome.key, file=self._name(outcome.path), check=outcome.check.name)
-            for outcome in outcomes
-            if outcome.key and outcome.is_accepted
-        ]
-        # A specific kind goes first, because it covers a general one.
-        for entry in sorted(found, key=lambda each: (Kind(each.key.subject).is_general, each.check)):
-            if not any(other.file == entry.file and covers(other.key, entry.key) for other in self._entries + new):
-                new.append(entry)
+        # An entry should name a check that finds its bug again.
+        for outcome in sorted(outcomes, key=lambda each: (each.depends_on_timing, each.check.name)):
+            file = self._name(outcome.path)
+            has_entry = any(entry.file == file and _accepts(entry, outcome) for entry in self._entries + new)
+            if outcome.key and outcome.is_accepted and not has_entry:
+                check = outcome.check
+                new.append(AcceptedGateFinding(key=outcome.key, file=file, check=check.name, effort=check.effort))
         return update_accepted(self.path, stale, new)
 
     def _is_stale(self, entry: AcceptedGateFinding, outcomes: Sequence[Outcome]) -> bool:
         of_file = [outcome for outcome in outcomes if self._name(outcome.path) == entry.file]
         for outcome in of_file:
-            if entry.key in outcome.result.passed_over or (outcome.key and covers(entry.key, outcome.key)):
+            if _accepts(entry, outcome) or any(key in outcome.result.passed_over for key in _accepted_keys(entry)):
                 return False
         own = [outcome for outcome in of_file if outcome.check.name == entry.check] or of_file
-        results = [outcome.result for outcome in own]
-        return bool(results) and all(each.status is Status.PASSED or not each.stopped_at_finding for each in results)
+        effort = entry.effort or 1
+        return bool(own) and all(outcome.result.is_complete and outcome.check.effort >= effort for outcome in own)
 
-    def _keys(self, file: Path) -> tuple[Key, ...]:
-        return tuple(entry.key for entry in self._entries if entry.file == self._name(file))
+    def _entries_of(self, file: Path) -> list[AcceptedGateFinding]:
+        return [entry for entry in self._entries if entry.file == self._name(file)]
 
     def _name(self, file: Path) -> str:
         return os.path.relpath(file, self._project)
+
+
+def _accepted_keys(entry: AcceptedGateFinding) -> list[Key]:
+    # Release 0.7 recorded no effort, and no entry for a general kind that it accepted along with a specific one.
+    return [entry.key] if entry.effort else with_general_kinds(entry.key)
+
+
+def _accepts(entry: AcceptedGateFinding, outcome: Outcome) -> bool:
+    # Without a fixed schedule, chance decides whether the history of a bug establishes its kind.
+    keys = with_general_kinds(entry.key) if outcome.depends_on_timing else _accepted_keys(entry)
+    return outcome.key is not None and any(covers(key, outcome.key) for key in keys)

@@ -29,10 +29,15 @@ def key_of(diagnostic: Diagnostic, check: Check, project: Path) -> Key:
 
 
 def covers(accepted: Key, found: Key) -> bool:
-    """Return whether both are the same bug. A general kind says too little to count as another one."""
+    """Return whether both are the same bug."""
     if (accepted.place, accepted.hazard) != (found.place, found.hazard):
         return False
-    return Kind(found.subject).is_general or merged_kind(accepted.subject) == merged_kind(found.subject)
+    return merged_kind(accepted.subject) == merged_kind(found.subject)
+
+
+def with_general_kinds(key: Key) -> list[Key]:
+    """Return this key, and those that the same bug has if its history does not establish the kind."""
+    return [key, *(key._replace(subject=kind.value) for kind in Kind if kind.is_general)]
 
 
 def merged_kind(kind: str) -> str:

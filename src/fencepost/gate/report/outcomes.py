@@ -47,6 +47,10 @@ class Outcome:
         return self.check.technique == UNJUDGED
 
     @property
+    def depends_on_timing(self) -> bool:
+        return bool(self.result.finding and self.result.finding.depends_on_timing)
+
+    @property
     def reproducer(self) -> list[str]:
         """The reproducer of the finding, which imports its tools from Fencepost. Empty if there is none."""
         finding = self.result.finding
