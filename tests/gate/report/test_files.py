@@ -13,7 +13,7 @@ from fencepost.gate.report.files import write_results
 from fencepost.gate.report.presentation import group_notes
 from fencepost.gate.results import Result, Status
 from fencepost.gate.workers.events import TOGETHER, WorkerEvent
-from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
+from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, ended, found, outcome_of, run_of
 
 pytestmark = pytest.mark.unit
 
@@ -48,8 +48,26 @@ def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
     write_results(run_of(found(), found(PARTIAL_WRITE), directory=tmp_path))
     (tmp_path / "reproduce_settings_partial_write.py").rename(tmp_path / "reproduce_kept.py")
     (tmp_path / "reproduce_mine.py").write_text("mine()")
-    write_results(run_of(directory=tmp_path))
+    write_results(run_of(ended(), directory=tmp_path))
     assert set(reproducers_in(tmp_path)) == {"reproduce_kept.py", "reproduce_mine.py"}
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "expected"),
+    [
+        pytest.param([ended()], [], id="fixed"),
+        pytest.param([found(name="crowd[1]", reproducer=["new()"])], ["new()"], id="same bug"),
+        pytest.param([], ["old()"], id="interrupted"),
+        pytest.param([ended(effort=0.5)], ["old()"], id="less effort"),
+        pytest.param([ended(name="kill[a]")], ["old()"], id="other check"),
+        pytest.param([ended(Status.SKIPPED), ended(Status.TIMED_OUT), ended(Status.ERROR)], ["old()"], id="cut short"),
+        pytest.param([found(file="a/check_settings.py", reproducer=["new()"])], ["new()", "old()"], id="other file"),
+    ],
+)
+def test_a_reproducer_stays_until_a_run_has_looked_for_its_bug(outcomes, expected, tmp_path):
+    write_results(run_of(found(reproducer=["old()"]), directory=tmp_path))
+    write_results(run_of(*outcomes, directory=tmp_path))
+    assert sorted(reproducers_in(tmp_path).values()) == expected
 
 
 def test_a_file_of_the_user_with_the_name_of_a_reproducer_is_kept(tmp_path):

@@ -31,7 +31,7 @@ def write_results(run: Run) -> list[str]:
         with _noting_failure(report.FILE_NAME, failures):
             (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
     with _noting_failure("the reproducers", failures):
-        replace_reproducers(directory, run.reproducers.values(), PREFIX)
+        replace_reproducers(directory, run.reproducers.values(), PREFIX, run.kept_reproducers)
     for evidence in run.evidence.values():
         with _noting_failure("the files of a finding", failures):
             evidence.write()

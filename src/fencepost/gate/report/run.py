@@ -9,7 +9,7 @@ from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
 from fencepost.gate.report.outcomes import Outcome
-from fencepost.gate.report.reproducers import reproducer_files
+from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files
 from fencepost.gate.report.table import Row, tabulate
 from fencepost.gate.results import Check, Verdict
 
@@ -51,7 +51,11 @@ class Run:
     @cached_property
     def reproducers(self) -> dict[Group, ReproducerFile]:
         """The reproducer of each bug that has one."""
-        return reproducer_files(self.groups, self.directory)
+        return reproducer_files(self.groups, self.directory, self.kept_reproducers)
+
+    @cached_property
+    def kept_reproducers(self) -> set[Path]:
+        return kept_reproducers(self.outcomes, self.directory)
 
     @cached_property
     def evidence(self) -> dict[Group, EvidenceFiles]:
