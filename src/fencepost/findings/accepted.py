@@ -280,8 +280,9 @@ def _choice(choices: Collection[str], name: str, value: str) -> str:
 
 def _table(entry: Accepted) -> str:
     if isinstance(entry, AcceptedGateFinding):
-        values = (*entry.key, entry.file, entry.check)
-        lines = [f"{name} = {_string(value)}" for name, value in zip(_GATE_TYPES, values, strict=False)]
+        place, kind, trigger = entry.key
+        values = {"place": place, "kind": kind, "trigger": trigger, "file": entry.file, "check": entry.check}
+        lines = [f"{name} = {_string(value)}" for name, value in values.items()]
         if entry.effort:
             lines.append(f"effort = {float(entry.effort)}")
         return "\n".join(["[[gate]]", *lines, f"reason = {_string(entry.reason)}", ""])

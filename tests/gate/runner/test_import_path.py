@@ -11,6 +11,7 @@ from fencepost.base.host import IMPORT_ROOT
 from fencepost.gate.runner import Check, Status, import_path
 from fencepost.gate.target.source import Source
 from fencepost.program.versions import package_environment
+from tests.cli.helpers import INBOX, run
 from tests.gate.workers.check_files import MARKING_WORKER, SQLITE_QUEUE, runner_for
 
 
@@ -58,3 +59,13 @@ def test_an_installed_copy_that_hides_another_version_is_reported(file, text, ex
     except ConfigError:
         reported.append("error")
     assert reported == expected
+
+
+@pytest.mark.slow
+def test_the_checks_in_a_suite_follow_the_path_of_pytest(tmp_path):
+    (tmp_path / "lib").mkdir()
+    (tmp_path / "lib" / "diskcache.py").write_text("IS_MINE = True\n")
+    (tmp_path / "check_inbox.py").write_text(f"{INBOX.read_text()}\nfrom diskcache import IS_MINE\n")
+    (tmp_path / "test_inbox.py").write_text("import fencepost\ntest_inbox = fencepost.checks('check_inbox.py')\n")
+    process = run(tmp_path, sys.executable, "-m", "pytest", "--collect-only", "-o", "pythonpath=lib")
+    assert process.returncode == 0, process.stdout

@@ -1,13 +1,17 @@
 """``fencepost.checks``: the checks of a file as tests in the user's own pytest suite."""
 
 import atexit
+import os
+import sys
 import warnings
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
 
+from fencepost.base.host import changed_environment
 from fencepost.base.notices import Notice, Topic
 from fencepost.base.text import one_line
 from fencepost.findings.paths import relative_path
@@ -28,9 +32,9 @@ def make_test(
     """Load the file in a runner, and return a test function that is parametrized with its checks."""
     policy = Policy.of(allow_hosts, block_network=block_network)
     acceptance = Acceptance()
-    runner = Runner(
-        file, acceptance.added_to(RunSettings(), file), RunnerContext(policy=policy, on_notice=_show_notice)
-    )
+    context = RunnerContext(policy=policy, on_notice=_show_notice)
+    with changed_environment({"PYTHONPATH": _import_path_of_tests(file)}):
+        runner = Runner(file, acceptance.added_to(RunSettings(), file), context)
     atexit.register(runner.close)  # the checks are needed during collection, when no fixture can own the runner
     chosen_seed = random_seed() if seed is None else seed
 
@@ -41,6 +45,18 @@ def make_test(
         _report_to_pytest(acceptance.judge(outcome, file), verbose=pytestconfig.get_verbosity() > 0)
 
     return test
+
+
+def _import_path_of_tests(file: Path) -> str:
+    """Return what this process searches before the standard library, such as pytest's ``pythonpath``.
+
+    The directory of the check file is left out, since that file may have the name of the library that it imports.
+    """
+    standard_library = os.path.dirname(os.__file__)
+    entries = takewhile(lambda entry: entry != standard_library, map(os.path.abspath, sys.path))
+    own_directory = str(file.absolute().parent)
+    added = [entry for entry in entries if entry != own_directory and os.path.isdir(entry)]
+    return os.pathsep.join(filter(None, [*added, os.environ.get("PYTHONPATH")]))
 
 
 def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:

@@ -1,6 +1,7 @@
 """Queries on the records of a run: which step a fault struck, what preceded a job, and where in the code."""
 
 import itertools
+import math
 import re
 import signal
 from collections.abc import Iterable, Sequence
@@ -96,8 +97,8 @@ class History:
         steps = [step for position, step in self.steps.items() if position < end]
         return {step.subject for step in steps if step.kind is WorkerFailpointKind.JOB_DONE}
 
-    def have_competed(self, job_count: int) -> bool:
-        """Return whether two workers were looking for jobs while at least half of them were still to complete.
+    def have_competed(self, max_completions: float = math.inf) -> bool:
+        """Return whether two workers were looking for jobs while at most this many had completed.
 
         A worker shows that by starting a job or, if another one has prefetched them all, by repeating a statement.
         """
@@ -111,7 +112,7 @@ class History:
             executed.add(statement)
             if step.kind is WorkerFailpointKind.JOB_DONE:
                 completions += 1
-            if completions > job_count / 2:
+            if completions > max_completions:
                 break
         return len(looking) > 1
 

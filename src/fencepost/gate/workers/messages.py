@@ -54,8 +54,12 @@ DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files o
 FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
 EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
 EVENT_LOOP_NOT_SUPPORTED = "a job can be kept running only in the default event loop of asyncio"
+STARTED_TOO_LATE = (
+    "the workers never competed for jobs, because all but one started too late; lower -n, or raise LEASE_S"
+)
+ONLY_ONE_WORKER = "only one worker runs at a time: the others exit, or wait without polling"
 NO_OVERLAP = "the workers never competed for jobs: all but one started too late, exited, or were blocked"
-MACHINE_TOO_BUSY = "the job started again, but the machine is so busy that a heartbeat may have been late"
+MACHINE_TOO_BUSY = "a job ran twice, but the machine is so busy that a heartbeat may have been late; lower -n"
 CANNOT_RESTART = "the worker exits, and a new one cannot import the check file; create the tables in make()"
 CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 

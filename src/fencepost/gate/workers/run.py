@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 
 from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.base.host.processes import RunState, process_state
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
@@ -199,7 +200,15 @@ class WorkerRun:
         )
 
     def have_workers_competed(self) -> bool:
-        return History(self.deployment.history.read()).have_competed(len(self.jobs))
+        return History(self.deployment.history.read()).have_competed(len(self.jobs) / 2)
+
+    def has_latecomer(self) -> bool:
+        """Return whether a second worker has looked for jobs in the end, or is still busy starting."""
+        history = History(self.deployment.history.read())
+        active = {step.worker for step in history.steps.values()}
+        silent = [each for index, each in enumerate(self.deployment.launcher.processes) if index not in active]
+        is_starting = any(each.poll() is None and process_state(each.pid) is RunState.BUSY for each in silent)
+        return history.have_competed() or is_starting
 
     def completions(self) -> dict[str, int]:
         """Return how often each job has completed."""

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.base.errors import Unsupported
+from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline
 from fencepost.gate.workers.events import WorkerEvent
@@ -32,7 +32,7 @@ class _MachineStalled(Exception):
 def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: str, effort: float) -> SlowOutcome:
     """Keep the job that starts at the failpoint ``part`` running, and see whether it also completes elsewhere.
 
-    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` or ``ConfigError`` if there can be no verdict.
     """
     guarantee = target.config.guarantees[WorkerEvent.SLOW]
     for _ in range(ATTEMPTS):
@@ -44,7 +44,7 @@ def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: 
                 return _prolong_job(run, worker, BUDGET_S * max(1, effort))
             except _MachineStalled:
                 continue
-    raise Unsupported(messages.MACHINE_TOO_BUSY)
+    raise ConfigError(messages.MACHINE_TOO_BUSY)
 
 
 def _prolong_job(run: WorkerRun, worker: PausedWorker, budget_s: float) -> SlowOutcome:

@@ -7,7 +7,7 @@ from typing import assert_never
 
 import psutil
 
-from fencepost.base.errors import Unsupported
+from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
 from fencepost.gate.workers.config import Guarantee
@@ -82,11 +82,13 @@ def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
 def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
     """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
 
-    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if the workers never compete for the jobs.
+    ``directory`` is an unused scratch directory. If the workers never compete for the jobs, raise ``ConfigError``, or
+    ``Unsupported`` if they seem to exclude each other by design.
     """
     traits = baseline.traits
     config = target.config
     jobs = concurrent_jobs(baseline)
+    has_latecomer = False
     # The short barrier goes first, because the real lease may be shorter than the check file says.
     for barrier_s in (traits.barrier_s(config.lease_s), traits.late_barrier_s(config.lease_s)):
         with start_run(target, new_directory(directory), jobs, config.guarantees[TOGETHER], traits) as run:
@@ -94,7 +96,10 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
                 return replace(evidence, barrier_s=barrier_s)
             if baseline.duplicate or run.have_workers_competed():
                 return baseline.duplicate
-    raise Unsupported(messages.NO_OVERLAP)
+            has_latecomer |= run.has_latecomer()
+    if has_latecomer:
+        raise ConfigError(messages.STARTED_TOO_LATE)
+    raise Unsupported(messages.ONLY_ONE_WORKER)
 
 
 def _run_together(run: WorkerRun, barrier_s: float) -> Evidence | None:
