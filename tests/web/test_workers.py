@@ -78,7 +78,7 @@ def test_a_task_starts_as_soon_as_it_is_enqueued(project):
     )
     assert finding["location"]["function"] == "ship"
     assert "on_commit" in finding["help"]
-    assert any("no test has called depot.jobs.renew" in caveat for caveat in outcome.report["caveats"])
+    assert any("no test writes by calling depot.jobs.renew" in caveat for caveat in outcome.report["caveats"])
 
 
 def test_tasks_and_commands_of_flask_get_their_application_context(project):

@@ -24,13 +24,14 @@ import _sqlite3  # its statements are not recorded
 LEASE_S = 0.1
 
 def _poll_late():
-    while len(_sqlite3.connect("queue.db").execute("SELECT * FROM jobs").fetchall()) > 8:
+    while len(_sqlite3.connect("queue.db").execute("SELECT * FROM jobs WHERE status = 'new'").fetchall()) > 8:
         time.sleep(0.01)
     while True:
         connect().execute("SELECT * FROM jobs").fetchall()
         time.sleep(0.01)
 """ + LATE_START.format("_poll_late()")
 STILL_STARTING = LATE_START.format("while True: pass") + "LEASE_S = 0.1\n"
+ON_STANDBY = LATE_START.format("while True: time.sleep(0.1)") + "LEASE_S = 0.1\n"
 PREFETCHING_WORKER = """
 def worker():
     con = connect()
@@ -50,6 +51,7 @@ def worker():
         pytest.param(PEEKING_WORKER + LATE_START.format("return"), "backlog", Status.SKIPPED, id="backlog alone"),
         pytest.param(PEEKING_WORKER + POLLS_TOO_LATE, "1", Status.ERROR, id="too late"),
         pytest.param(PEEKING_WORKER + STILL_STARTING, "1", Status.ERROR, id="still starting"),
+        pytest.param(PEEKING_WORKER + ON_STANDBY, "1", Status.SKIPPED, id="standby"),
         pytest.param(PREFETCHING_WORKER, "1", Status.PASSED, id="one takes all"),
     ],
 )

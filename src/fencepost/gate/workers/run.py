@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import tempfile
+import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -35,6 +36,8 @@ RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for 
 # The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
 MAX_WORKERS_PER_RUN = 4
 LATE_START_S = 10  # the extra time for a worker that starts more slowly than the first one
+BUSY_LOOKS = 50  # a worker on standby also wakes up now and then
+BUSY_LOOK_INTERVAL_S = 0.01
 JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
 ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
 
@@ -207,8 +210,7 @@ class WorkerRun:
         history = History(self.deployment.history.read())
         active = {step.worker for step in history.steps.values()}
         silent = [each for index, each in enumerate(self.deployment.launcher.processes) if index not in active]
-        is_starting = any(each.poll() is None and process_state(each.pid) is RunState.BUSY for each in silent)
-        return history.have_competed() or is_starting
+        return history.have_competed() or any(map(_stays_busy, silent))
 
     def completions(self) -> dict[str, int]:
         """Return how often each job has completed."""
@@ -339,3 +341,11 @@ def _add_standby_worker(run: WorkerRun) -> None:
     write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)
     worker = run.launcher.spawn_standby_worker()
     run.deployment.wait(RECOVERY_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))
+
+
+def _stays_busy(process: psutil.Popen) -> bool:
+    for _ in range(BUSY_LOOKS):
+        if process.poll() is not None or process_state(process.pid) is not RunState.BUSY:
+            return False
+        time.sleep(BUSY_LOOK_INTERVAL_S)
+    return True
