@@ -3,7 +3,9 @@
 import contextlib
 import os
 import sqlite3
+import tempfile
 import warnings
+from pathlib import Path
 
 import cachelib
 import fakeredis
@@ -72,6 +74,11 @@ def write_own_file(directory):
     (directory / os.urandom(8).hex()).write_text("1")
 
 
+def use_own_directory(directory):
+    with tempfile.TemporaryDirectory(dir=directory) as own:
+        Path(own, "mark").write_text("1")
+
+
 def do_nothing(_directory):
     pass
 
@@ -86,6 +93,7 @@ def do_nothing(_directory):
         (set_in_redis, set_in_async_redis, "Redis"),
         (write_same_file, write_same_file, "a file"),
         (write_own_file, write_own_file, None),
+        (use_own_directory, use_own_directory, None),
     ],
 )
 def test_a_race_is_not_complete_if_the_actors_share_other_state(execute, tmp_path, first, second, shared):

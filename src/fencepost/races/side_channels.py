@@ -23,6 +23,7 @@ _CACHE_READS = ("get", "get_many", "has", "has_key")
 _CACHE_WRITES = ("add", "set", "set_many", "delete", "delete_many", "clear", "touch", "incr", "inc", "dec")
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
+_NO_DIRECTORY = -1  # the `dir_fd` in an audit event
 _PATH_POSITIONS = {"open": 0, "os.remove": 0, "os.rmdir": 0, "os.link": 1, "os.rename": 1, "os.symlink": 1}
 """For each audit event, which argument names the file that it uses."""
 
@@ -83,6 +84,8 @@ class _Uses:
             actor.note_gap(gap)
 
     def note_file_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event != "open" and arguments[-1] != _NO_DIRECTORY:
+            return  # a name within a directory, as `rmtree` passes it, does not identify a file
         file = arguments[_PATH_POSITIONS[event]]
         if not isinstance(file, int) and file != os.devnull:
             writes = event != "open" or bool(arguments[2] & _WRITING_FLAGS)

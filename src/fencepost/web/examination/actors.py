@@ -114,6 +114,7 @@ class Relay:
     def __init__(self, part: ActorPart, shared: SharedState) -> None:
         actor = current_actor()
         assert actor is not None  # a host creates the relay
+        actor.remote_stack = ()  # from now on, what this thread does is not the work of the application
         self._actor: Actor = actor
         self._part = part
         self._shared = shared
