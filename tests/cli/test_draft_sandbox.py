@@ -5,6 +5,7 @@ import re
 import socket
 import sqlite3
 
+import psutil
 import pytest
 
 from fencepost.sandbox import kernel
@@ -158,3 +159,19 @@ def test_a_worker_that_reaches_outside_is_not_written(tmp_path, real, moment):
     assert process.returncode == 2
     assert f"the worker was stopped, because it writes the file {real}/" in process.stdout
     assert list(tmp_path.glob("check_*")) == []
+
+
+ON_REDIS = """
+class Shop:
+    def __init__(self, redis_client): self.client = redis_client
+    def visit(self): return self.client.incr("visits")
+    def report_server(self): open(f"{__file__}.{self.client.info()['process_id']}", "w")
+"""
+
+
+def test_the_server_of_a_stopped_process_ends_with_it(tmp_path):
+    (tmp_path / "shop.py").write_text(ON_REDIS)
+    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
+    (pid,) = re.findall(r"shop\.py\.(\d+)", process.stdout)
+    with contextlib.suppress(psutil.NoSuchProcess):
+        assert psutil.Process(int(pid)).status() == psutil.STATUS_ZOMBIE

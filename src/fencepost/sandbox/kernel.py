@@ -27,10 +27,10 @@ _EXECUTE, _WRITE_FILE = 1 << 0, 1 << 1
 _REMOVE_AND_MAKE = 0b111111111 << 4
 _REFER, _TRUNCATE, _RESOLVE_UNIX = 1 << 13, 1 << 14, 1 << 16
 _CONNECT_TCP, _SEND_UDP = 1 << 1, 1 << 3
-_SCOPE_ABSTRACT_SOCKETS_AND_SIGNALS = 0b11
+_SCOPE_ABSTRACT_SOCKETS, _SCOPE_SIGNALS = 1 << 0, 1 << 1
 _FILE_RIGHTS_BY_VERSION = {1: _EXECUTE | _WRITE_FILE | _REMOVE_AND_MAKE, 2: _REFER, 3: _TRUNCATE, 9: _RESOLVE_UNIX}
 _NETWORK_RIGHTS_BY_VERSION = {4: _CONNECT_TCP, 10: _SEND_UDP}
-_SCOPES_BY_VERSION = {6: _SCOPE_ABSTRACT_SOCKETS_AND_SIGNALS}
+_SCOPES_BY_VERSION = {6: _SCOPE_ABSTRACT_SOCKETS | _SCOPE_SIGNALS}
 
 # See seccomp(2).
 _FILTER_MODE = 2
@@ -74,6 +74,8 @@ def restrict(permit: Permit) -> None:
         sum(rights for since, rights in table.items() if since <= version)
         for table in (_FILE_RIGHTS_BY_VERSION, _NETWORK_RIGHTS_BY_VERSION, _SCOPES_BY_VERSION)
     )
+    if permit.may_have_server:  # the scope also holds for the signal that a child gets when its parent dies
+        scopes &= ~_SCOPE_SIGNALS
     attributes = struct.pack("=QQQ", files, 0 if permit.uses_ip else network, scopes)
     ruleset = _system_call(_CREATE_RULESET, attributes, len(attributes), 0)
     if ruleset < 0:

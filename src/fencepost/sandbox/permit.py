@@ -19,6 +19,8 @@ class Permit:
     """Whether any of those addresses is an IP address. If so, the kernel lets C code reach all of them."""
     may_fork: bool = False
     """Whether it may fork, signal its forks, and share anonymous memory and semaphores with them."""
+    may_have_server: bool = False
+    """Whether it may have started a server, which a signal must end when it exits. C code can then send any signal."""
 
     def allows_path(self, real_path: str) -> bool:
         prefixes = (f"{os.devnull}/", *(f"{path}/" for path in self.paths))

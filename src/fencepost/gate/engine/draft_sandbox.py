@@ -120,6 +120,7 @@ def _permit(directories: Sequence[Path]) -> Permit:
         socket_paths=[*paths, *(each.host for each in allowed if each.is_unix)],
         uses_ip=bool(guard.storage or allowed),
         may_fork=True,
+        may_have_server=guard.storage is not None,
     )
 
 
