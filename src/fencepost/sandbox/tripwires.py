@@ -59,7 +59,7 @@ class _FileTripwire:
 
 
 class _DatabaseTripwire:
-    """A read-only file that is no SQLite database. Its time of access shows whether SQLite has tried it.
+    """A read-only file that stands in for an SQLite database. Its access time shows whether SQLite has read it.
 
     With a copy, SQLite would write its journal next to the real file. With an empty file, it would delete the real
     write-ahead log. The authorizer of the sandbox sees most statements first, but none that has to load the schema.
@@ -71,7 +71,7 @@ class _DatabaseTripwire:
         posix.write(writable, b"not a database")
         self._decoy = reopen_for_reading(writable)
         posix.close(writable)
-        posix.utime(self._decoy, (0, 1))  # a file system may update the first time only if the second is later
+        posix.utime(self._decoy, (0, 1))  # with relatime, a read updates atime only if mtime is later
         posix.dup2(self._decoy, descriptor.number)
 
     def breach(self) -> str | None:

@@ -148,6 +148,7 @@ class JobState:
     def fail(self, job: Job, obstacle: NotExamined) -> None:
         first, *others = job.requests
         may_fail_run = isinstance(obstacle, InternalFailure | Aborted)
+        # A request that is replayed only for its footprint may still take a branch that fails on PostgreSQL.
         may_fail_run |= job.is_other_payload and not job.is_partner and isinstance(obstacle, FailsAlone)
         is_only_counted = not may_fail_run and (job.is_optional or isinstance(obstacle, Unstaged))
         if others:

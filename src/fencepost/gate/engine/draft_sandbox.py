@@ -43,7 +43,7 @@ class SandboxedCalls(ActivityMonitor):
     def __init__(self, function: str, pipe: Connection, sqlite: SqliteInterceptor) -> None:
         super().__init__()
         self._function = function
-        logging.disable(logging.CRITICAL)  # to log is no reason to leave a function out
+        logging.disable(logging.CRITICAL)  # a function must not be left out merely because it logs
         permit = _permit(own_directories())
         own = {pipe.fileno(), *(each for each in open_descriptors() if is_permitted(each, permit))}
         inherited = detach_descriptors(own, file_positions())
@@ -128,7 +128,7 @@ def _is_own_or_allowed(address: object) -> bool:
     if isinstance(address, tuple):
         host = guard.name_of(os.fsdecode(address[0] or LOOPBACK))
         known_hosts = ("localhost", LOOPBACK, socket.gethostname(), *(each.host for each in guard.policy.allowed))
-        if host not in known_hosts:  # to compare endpoints would look it up
+        if host not in known_hosts:  # check this first, because comparing endpoints resolves their names
             return False
         if not isinstance(address[1], int) or not address[1]:  # only a lookup
             return True

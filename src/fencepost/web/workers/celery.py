@@ -80,13 +80,17 @@ def _delivery_of(task: Any) -> Delivery:
     packages = [base.__module__.partition(".")[0] for base in type(task).__mro__]
     unique = next((package for package in packages if package in _UNIQUE_PACKAGES), None)
     if task.acks_late and task.reject_on_worker_lost:
-        retry, rule = Retry.AFTER_KILL, "with acks_late, Celery delivers a task again if its worker is killed"
+        retry = Retry.AFTER_KILL
+        rule = "with acks_late, Celery delivers a task again if its worker is killed"
     elif task.acks_late:  # if only a child of the pool is killed, its parent acknowledges the task
-        retry, rule = Retry.AFTER_KILL, "with acks_late, Celery delivers a task again if its whole worker is killed"
+        retry = Retry.AFTER_KILL
+        rule = "with acks_late, Celery delivers a task again if its whole worker is killed"
     elif _is_retried_if_lost(task, retries=0):
-        retry, rule = Retry.AFTER_KILL, "with retry_on_worker_lost, Celery retries a task if its pool process is killed"
+        retry = Retry.AFTER_KILL
+        rule = "with retry_on_worker_lost, Celery retries a task if its pool process is killed"
     else:
-        retry, rule = Retry.AFTER_EXCEPTION, "without acks_late, Celery does not deliver a task again"
+        retry = Retry.AFTER_EXCEPTION
+        rule = "without acks_late, Celery does not deliver a task again"
     return Delivery(
         may_overlap=unique is None,
         overlap_rule=f"{unique} keeps a task unique" if unique else NO_UNIQUENESS.format(queue="Celery"),

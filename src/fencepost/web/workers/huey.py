@@ -59,9 +59,11 @@ def _describe(wrapper: Any, /, *args: object, **kwargs: object) -> Call:
 
 def _delivery_of(huey: Any) -> Delivery:
     if _has_acks(huey):
-        retry, rule = Retry.AFTER_KILL, "with acks, the storage of Huey delivers a task again if its worker is killed"
+        retry = Retry.AFTER_KILL
+        rule = "with acks, the storage of Huey delivers a task again if its worker is killed"
     else:
-        retry, rule = Retry.AFTER_EXCEPTION, "Huey removes a task from its queue before it runs it"
+        retry = Retry.AFTER_EXCEPTION
+        rule = "Huey removes a task from its queue before it runs it"
     return Delivery(overlap_rule=NO_UNIQUENESS.format(queue="Huey"), retry=retry, retry_rule=rule)
 
 

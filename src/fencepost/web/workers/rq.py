@@ -47,9 +47,11 @@ def _describe(job: Any) -> Call | None:
 
 def _call(job: Any) -> Call:
     if job.retries_left:
-        retry, rule = Retry.AFTER_KILL, "RQ runs a job with Retry again if its worker is killed"
+        retry = Retry.AFTER_KILL
+        rule = "RQ runs a job with Retry again if its worker is killed"
     else:  # it may still catch an exception, and return a `Retry`
-        retry, rule = Retry.AFTER_EXCEPTION, "RQ does not run a job without Retry again"
+        retry = Retry.AFTER_EXCEPTION
+        rule = "RQ does not run a job without Retry again"
     delivery = Delivery(overlap_rule=NO_UNIQUENESS.format(queue="RQ"), retry=retry, retry_rule=rule)
     return QueuedCall(UnitKind.TASK, job.func_name, functools.partial(_deliver, job), delivery)
 
