@@ -4,11 +4,12 @@ This runs for every statement, and also while a profiler counts the C functions 
 function outside this module: the profiler would take that for a part of the call.
 """
 
+import functools
 import gc
 import operator
 import os
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from types import FrameType, ModuleType, TracebackType
 from typing import Any, NamedTuple
 
@@ -48,6 +49,7 @@ _is_under_test_by_path: dict[str, bool] = {}
 def call_stack(frame: FrameType | None = None) -> CallStack:
     """Return the call sites that led to this frame, by default to the caller."""
     sites = []
+    is_own_stack = frame is None
     frame = frame or sys._getframe(1)  # noqa: SLF001 - documented
     while frame is not None:
         # Reading ``f_code`` calls every audit hook, so first rule out the modules that are known not to matter.
@@ -57,8 +59,15 @@ def call_stack(frame: FrameType | None = None) -> CallStack:
             sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
         elif sites and namespace.get("__package__") == "fencepost.gate.engine":
             break  # the engine made this call, and any code under test further out belongs to another one
-        frame = frame.f_back
+        frame = frame.f_back if is_own_stack else _without_collector(getattr, frame, "f_back")
     return tuple(sites)
+
+
+def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
+    """Yield a frame and its callers. Unlike ``traceback.walk_stack``, this is safe while their thread runs."""
+    while frame is not None:
+        yield frame
+        frame = _without_collector(getattr, frame, "f_back")
 
 
 def raising_stack(error: BaseException) -> CallStack:
@@ -123,7 +132,7 @@ def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
         if type(awaitable).__name__ in ASYNC_GENERATOR_STEPS:
             awaitable = gc.get_referents(awaitable)[0]  # it has no attribute for its generator
         for frame_attribute, awaited_attribute in AWAITABLE_ATTRIBUTES:
-            if frame := getattr(awaitable, frame_attribute, None):
+            if frame := _without_collector(getattr, awaitable, frame_attribute, None):
                 yield frame
                 awaitable = getattr(awaitable, awaited_attribute, None)
                 break
@@ -132,16 +141,24 @@ def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
 
 
 def current_frames() -> dict[int, FrameType]:
-    """Return the innermost frame of each thread, as ``sys._current_frames`` does.
+    """Return the innermost frame of each thread, as ``sys._current_frames`` does."""
+    return _without_collector(sys._current_frames)  # type: ignore[no-any-return]  # noqa: SLF001 - documented
 
-    Python 3.11 can deadlock if the garbage collector runs within that function:
-    https://github.com/python/cpython/issues/106883
+
+def _without_collector(function: Callable[..., object], *arguments: object) -> Any:
+    """Call a built-in function that returns frames of another thread, and keep the garbage collector out of it.
+
+    Python 3.11 creates a frame object on demand, and may collect garbage at that moment. A finalizer then lets the
+    other thread run and return, so that the new object points to freed memory. ``sys._current_frames`` can also
+    deadlock: https://github.com/python/cpython/issues/106883
     """
     # One instruction makes all three calls, so that no other thread can enable the collector in between.
-    calls = (gc.isenabled, gc.disable, sys._current_frames)  # noqa: SLF001 - documented
-    results: list[Any] = list(map(operator.call, calls))
-    was_enabled = results[0]
-    if was_enabled:
-        gc.enable()
-    # The frames include this one. In a variable, they would form a cycle that keeps the cursors of all callers alive.
-    return results.pop()  # type: ignore[no-any-return]
+    calls: list[Callable[[], object]] = [gc.isenabled, gc.disable, functools.partial(function, *arguments)]
+    results: list[Any] = []
+    try:
+        results.extend(map(operator.call, calls))
+    finally:
+        if results and results[0]:
+            gc.enable()
+    # The frames may include this one. In a variable, they would form a cycle that keeps the cursors of callers alive.
+    return results.pop()

@@ -12,7 +12,7 @@ import types
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
-from fencepost.program.call_sites import CallSite
+from fencepost.program.call_sites import CallSite, awaiting_frames
 from fencepost.schedules.executions import HiddenWait
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.memory_locks import PAUSE_TEXT
@@ -67,7 +67,7 @@ class SharedLoopHost(ThreadHost):
                 self._loop.is_abandoned = True
                 raise HiddenWait(self._actor.number, None)
             return None
-        awaited = _awaited_functions(self._actor.coroutine)
+        awaited = {frame.f_code for frame in awaiting_frames(self._actor.coroutine)}
         if asyncio.sleep.__code__ in awaited or not super().hidden_sleep():
             return None
         return Sleep.FOREVER if asyncio.Lock.acquire.__code__ in awaited else Sleep.FOR_SIGNAL
@@ -130,11 +130,3 @@ class SharedLoopHost(ThreadHost):
     def _pause(self) -> None:
         with self._actor.step(PAUSE_TEXT):
             pass
-
-
-def _awaited_functions(awaitable: object) -> set[types.CodeType]:
-    functions = set()
-    while frame := getattr(awaitable, "cr_frame", None):
-        functions.add(frame.f_code)
-        awaitable = getattr(awaitable, "cr_await", None)
-    return functions

@@ -7,12 +7,11 @@ is for diagnostics, and for choosing the default checks. No verdict and no name 
 import asyncio
 import re
 import threading
-import traceback
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any, NamedTuple
 
-from fencepost.program.call_sites import awaiting_frames, current_frames, stack_of_frames
+from fencepost.program.call_sites import awaiting_frames, current_frames, frames_from, stack_of_frames
 from fencepost.program.inside import StatementCaller
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.program.postgres_proxy import PROXY_THREAD_NAME
@@ -54,7 +53,7 @@ def _thread_stacks() -> Iterator[Stack]:
     for thread in threading.enumerate():
         innermost = innermost_frames.get(thread.ident or 0)
         if innermost and thread.native_id and thread.name != PROXY_THREAD_NAME:
-            frames = [frame for frame, _line in traceback.walk_stack(innermost)]
+            frames = list(frames_from(innermost))
             yield Stack(thread.native_id, frames[::-1])
 
 

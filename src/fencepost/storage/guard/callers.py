@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames
+from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, frames_from
 
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
@@ -50,8 +50,8 @@ def calling_package() -> str | None:
 
 def _waiting_elsewhere() -> Iterator[Position]:
     """Yield the positions of all threads and tasks: a pool connects in one while the user's code waits in another."""
-    for frame in current_frames().values():
-        yield from traceback.walk_stack(frame)
+    for innermost in current_frames().values():
+        yield from ((frame, frame.f_lineno) for frame in frames_from(innermost))
     asyncio = sys.modules.get("asyncio")
     if asyncio and asyncio._get_running_loop():  # noqa: SLF001 - the public function raises without a loop
         for task in asyncio.all_tasks():

@@ -14,7 +14,14 @@ from typing import Self
 
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import Access, CallTrace, EffectCall, Event, InjectedFault, Milestone
-from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, current_frames, raising_stack
+from fencepost.program.call_sites import (
+    CallStack,
+    awaiting_stack,
+    call_stack,
+    current_frames,
+    frames_from,
+    raising_stack,
+)
 from fencepost.program.threads import PREEMPTED_THREADS
 
 NO_THREAD = -1
@@ -102,13 +109,12 @@ class Recording:
         return ()
 
 
-def _context_of_worker(frame: FrameType | None) -> Context | None:
+def _context_of_worker(innermost: FrameType) -> Context | None:
     """Return the context in which a thread runs a function for AnyIO, given its innermost frame."""
-    while frame is not None:
+    for frame in frames_from(innermost):
         if frame.f_code.co_qualname == "WorkerThread.run":
             context = frame.f_locals.get("context")
             return context if isinstance(context, Context) else None
-        frame = frame.f_back
     return None
 
 

@@ -1,11 +1,10 @@
 """Tells from the frames of a thread what it is doing."""
 
 import threading
-import traceback
 from collections.abc import Sequence
 from types import FrameType
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, is_under_test
+from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, frames_from, is_under_test
 
 Frames = Sequence[FrameType]
 """Those of one thread, from the innermost one outward."""
@@ -22,7 +21,7 @@ def running_threads() -> dict[threading.Thread, Frames]:
         if thread.ident == threading.get_ident():
             threads[thread] = []
         elif thread.ident in innermost and not thread.name.startswith("fencepost"):
-            threads[thread] = [frame for frame, _ in traceback.walk_stack(innermost[thread.ident])]
+            threads[thread] = list(frames_from(innermost[thread.ident]))
     return threads
 
 
