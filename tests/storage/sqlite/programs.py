@@ -83,6 +83,15 @@ OPAQUE = (
     "CREATE TABLE extra (id)",
     "SELECT count(*) FROM extra",
 )
+CONDITIONAL = (
+    "CREATE TABLE IF NOT EXISTS note (id)",
+    "CREATE TABLE IF NOT EXISTS extra AS SELECT {unique}",
+    "DROP TABLE IF EXISTS extra",
+    "CREATE TABLE extra (id)",
+    "ALTER TABLE extra ADD more",
+    "SELECT * FROM extra",
+    "UPDATE note SET value = LAST + {unique} WHERE id = 1",
+)
 SLOT = "CREATE TABLE IF NOT EXISTS slot (value INT); DELETE FROM slot; INSERT INTO slot VALUES (1);"
 ATTACHED = (
     "SELECT value FROM slot",
@@ -183,6 +192,8 @@ def main(first_seed: int, count: int) -> int:
     for mode in MODES:
         with laboratory(mode) as lab:
             differences += compare(lab, random_programs, seeds)
+        with laboratory(mode, by_rows=False) as lab:
+            differences += compare(lab, partial(random_programs, topics=[CONDITIONAL]), seeds[::5])
         with laboratory_with_attached(mode) as lab:
             differences += compare(lab, partial(random_programs, topics=[ATTACHED]), seeds[::5])
     return differences

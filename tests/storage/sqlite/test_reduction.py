@@ -6,7 +6,14 @@ from fencepost.schedules.footprints import Space
 from fencepost.schedules.independence import Independence
 from tests.storage.sql.comparison import BrokenIndependence
 from tests.storage.sqlite.helpers import MODES
-from tests.storage.sqlite.programs import ATTACHED, Program, laboratory, laboratory_with_attached, random_programs
+from tests.storage.sqlite.programs import (
+    ATTACHED,
+    CONDITIONAL,
+    Program,
+    laboratory,
+    laboratory_with_attached,
+    random_programs,
+)
 
 pytestmark = pytest.mark.essential
 
@@ -103,3 +110,25 @@ def test_the_comparison_catches_a_relation_that_overlooks(mode, overlooked, prog
 def test_the_number_of_schedules_follows_the_conflicts(programs, schedules):
     with laboratory("DELETE") as lab:
         assert lab.explore(programs, Independence()).schedules == schedules
+
+
+HAS_NOTHING_TO_DO = ("CREATE TABLE IF NOT EXISTS note (id)", "DROP TABLE IF EXISTS extra", "ALTER TABLE note ADD value")
+
+
+@pytest.mark.parametrize("by_rows", [True, False])
+@pytest.mark.parametrize("mode", MODES)
+def test_a_change_of_the_schema_that_has_nothing_to_do_adds_no_schedule(mode, by_rows):
+    with laboratory(mode, by_rows=by_rows) as lab:
+        programs = [program(*HAS_NOTHING_TO_DO, WRITE)] * 2
+        independence = Independence()
+        lab.explore(programs, independence)  # now it knows which values are stable
+        assert lab.explore(programs, independence).schedules == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("by_rows", [True, False])
+@pytest.mark.parametrize("mode", MODES)
+def test_conditional_changes_of_the_schema_have_the_outcomes_of_brute_force(mode, by_rows):
+    with laboratory(mode, by_rows=by_rows) as lab:
+        for seed in (0, 1, 20, 27):  # the last two depend on the statements that a connection has cached
+            assert_loses_nothing(lab, random_programs(seed, [CONDITIONAL]))

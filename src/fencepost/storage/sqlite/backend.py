@@ -18,6 +18,7 @@ from fencepost.storage.sqlite.connections import RoutedConnection, is_open
 from fencepost.storage.sqlite.leftovers import Leftovers
 from fencepost.storage.sqlite.locks import Lock
 from fencepost.storage.sqlite.responses import Responder, is_busy_error
+from fencepost.storage.sqlite.schema_changes import has_nothing_to_do, schema_version
 from fencepost.storage.sqlite.session import Attempt, ConnectionState
 from fencepost.storage.sqlite.statements import Classification, StatementKind, classify, with_literals
 
@@ -110,8 +111,32 @@ class SqliteBackend(Backend, CallHandler):
             session.is_opaque |= statement.hides_locks
             if is_step and (statement.kind is StatementKind.OPAQUE or session.is_opaque):
                 actor.touch([OPAQUE])
-            with session.used_by(actor), self._running(call, session, statement, text):
+            with (
+                session.used_by(actor),
+                self._as_compiled(call, session, statement) as compiled,
+                self._running(call, session, compiled, text),
+            ):
                 yield
+
+    @contextlib.contextmanager
+    def _as_compiled(
+        self, call: SqliteCall, session: ConnectionState, statement: Classification
+    ) -> Iterator[Classification]:
+        """Turn a change of the schema into a ``SCHEMA_READ`` if it has nothing to do."""
+        connection = call.connection
+        may_ask = statement.may_change_schema and session.has_one_database and not session.locks.held
+        version = schema_version(connection) if may_ask and not connection.in_transaction else None
+        if version is None or not has_nothing_to_do(connection, call.sql, version):
+            yield statement
+            return
+        yield Classification(StatementKind.SCHEMA_READ)
+        if schema_version(connection) != version:  # the connection has judged by an outdated copy of the schema
+            self._note_new_schema(session)
+
+    def _note_new_schema(self, session: ConnectionState) -> None:
+        if self.analyzed is not None:
+            self.analyzed.analyzer.distrust_catalog()
+        session.actor.touch([OPAQUE])
 
     @contextlib.contextmanager
     def _running(
@@ -120,7 +145,7 @@ class SqliteBackend(Backend, CallHandler):
         """Follow a statement while it runs. It has a ``text`` if it is a step."""
         connection = call.connection
         attempt = session.attempt(connection, id(call.cursor or call), statement.kind)
-        effects = self._effects(session, text)
+        effects = self._effects(session, text, statement.kind)
         touched = self._data(session, effects, attempt)
         responder = Responder(session.actor, call, statement.kind, effects) if text else None
 
@@ -194,7 +219,7 @@ class SqliteBackend(Backend, CallHandler):
             return
         call = SqliteCall(connection, "ROLLBACK")
         with actor.step("close()"), session.used_by(actor):
-            effects = self._effects(session, call.sql)
+            effects = self._effects(session, call.sql, StatementKind.ROLLBACK)
             yield
             session.locks.end_transaction()
             self._account_for(session, connection)
@@ -212,19 +237,22 @@ class SqliteBackend(Backend, CallHandler):
             self._unpublished.discard(session)
             session.actor.touch(session.locks.publish())
 
-    def _effects(self, session: ConnectionState, text: str) -> Effects | None:
+    def _effects(self, session: ConnectionState, text: str, kind: StatementKind) -> Effects | None:
         if not text or self.analyzed is None or self.analyzed.path not in session.locks.files:
             return None
         effects = self.analyzed.analyzer.effects(text)
-        if effects.changes_schema:
-            self.analyzed.analyzer.distrust_catalog()
-            session.actor.touch([OPAQUE])
+        if effects.changes_schema and kind is not StatementKind.SCHEMA_READ:
+            self._note_new_schema(session)
         return effects
 
     def _data(self, session: ConnectionState, effects: Effects | None, attempt: Attempt) -> data.Data:
         writes = Lock.RESERVED in attempt.locks
+        if attempt.kind is StatementKind.SCHEMA_READ:
+            return data.schema_of(session.locks.files)
         if attempt.kind not in (StatementKind.READ, StatementKind.WRITE, StatementKind.MAY_WRITE, StatementKind.OPAQUE):
             return data.Data()
+        if effects is None and attempt.kind is StatementKind.WRITE:
+            return data.any_rows_of(session.locks.files)
         if effects is None:
             return data.whole_files(session.locks.files, writes=writes)
         return data.rows(effects, writes=writes) if session.has_one_database else data.everything(writes=writes)

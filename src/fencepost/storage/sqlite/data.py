@@ -22,6 +22,23 @@ def whole_files(files: tuple[str, ...], *, writes: bool) -> Data:
     return _on([content_of(file) for file in files], writes=writes)
 
 
+@functools.lru_cache(maxsize=256)
+def any_rows_of(files: tuple[str, ...]) -> Data:
+    """Like ``whole_files``, for a statement that changes rows and leaves the schema alone."""
+    changes = _on([_section(file, "rows") for file in files], writes=True).writes
+    return Data(whole_files(files, writes=False).reads, changes)
+
+
+def schema_of(files: tuple[str, ...]) -> Data:
+    """For a statement that reads nothing but the schema."""
+    return _on([_section(file, "schema") for file in files], writes=False)
+
+
+def _section(file: str, name: str) -> Region:
+    content = content_of(file)
+    return Region(content.name, content.where | {("section", name)})
+
+
 def everything(*, writes: bool) -> Data:
     return _on([EVERYWHERE], writes=writes)
 

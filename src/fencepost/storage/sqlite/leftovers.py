@@ -40,11 +40,21 @@ class Leftovers:
         for connection in self._open_connections():
             with contextlib.suppress(sqlite3.DatabaseError):  # the user's authorizer may forbid it
                 query_unseen(connection, "SELECT 1 FROM sqlite_master LIMIT 1")
+                _expire_statements(connection)
             _roll_back(connection)  # with `autocommit=False`, the query has taken a lock
         self._connections.clear()
 
     def _open_connections(self) -> list[RoutedConnection]:
         return [connection for connection in self._connections.values() if is_open(connection)]
+
+
+def _expire_statements(connection: sqlite3.Connection) -> None:
+    """Make SQLite recompile the cached statements, as it does whenever a flag is set.
+
+    Otherwise a ``CREATE TABLE`` that had work to do in an earlier execution would first wait for the write lock.
+    """
+    ((value,),) = query_unseen(connection, "PRAGMA recursive_triggers")
+    query_unseen(connection, f"PRAGMA recursive_triggers = {value}")
 
 
 def _roll_back(connection: sqlite3.Connection) -> None:

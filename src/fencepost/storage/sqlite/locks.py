@@ -33,6 +33,7 @@ class Lock(Flag):
 
 LOCKS_BY_KIND = {
     StatementKind.READ: Lock.SHARED,
+    StatementKind.SCHEMA_READ: Lock.SHARED,
     StatementKind.WRITE: Lock.WRITER,
     StatementKind.MAY_WRITE: Lock.WRITER,
     StatementKind.BEGIN_IMMEDIATE: Lock.WRITER,

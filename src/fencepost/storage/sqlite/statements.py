@@ -31,6 +31,8 @@ class StatementKind(Enum):
     LOCAL = auto()
     """No other connection can tell when it runs: a deferred BEGIN, a savepoint, most pragmas, ``SELECT 1``."""
     READ = auto()
+    SCHEMA_READ = auto()
+    """A change of the schema that has been made already. Its text cannot tell that; see ``schema_changes``."""
     WRITE = auto()
     """It changes rows, so it takes the write lock even if it matches none."""
     MAY_WRITE = auto()
@@ -54,6 +56,8 @@ class Classification:
     """The mode that it sets, in upper case."""
     hides_locks: bool = False
     """Whether the locks of the connection no longer follow from its statements afterwards."""
+    may_change_schema: bool = False
+    """If so, it may also turn out to be a ``SCHEMA_READ``."""
 
 
 @functools.lru_cache(maxsize=1024)
@@ -65,7 +69,9 @@ def classify(sql: str) -> Classification:
         case ["ATTACH" | "DETACH", *_]:
             return Classification(StatementKind.LOCAL, changes_files=True)
         case ["CREATE", *_]:
-            return Classification(StatementKind.MAY_WRITE, changes_files=True)
+            return Classification(StatementKind.MAY_WRITE, changes_files=True, may_change_schema=True)
+        case ["ALTER" | "DROP", *_]:
+            return Classification(StatementKind.MAY_WRITE, may_change_schema=True)
         case ["BLOBOPEN"]:
             return Classification(StatementKind.OPAQUE, hides_locks=True)
         case _:
@@ -92,7 +98,7 @@ def _kind_of(words: list[str]) -> StatementKind:  # noqa: C901 - a table of case
             return StatementKind.MAY_WRITE
         case ["SELECT" | "VALUES" | "WITH", *rest]:
             return StatementKind.READ if "FROM" in rest or "IN" in rest else StatementKind.LOCAL  # IN may name a table
-        case ["DROP" | "ALTER" | "ANALYZE" | "REINDEX", *_]:
+        case ["ANALYZE" | "REINDEX", *_]:
             return StatementKind.MAY_WRITE
         case _:
             return StatementKind.OPAQUE
