@@ -80,6 +80,15 @@ def test_a_writer_that_reveals_the_data_is_enough(tmp_path):
     assert warnings_for(write_check_file(tmp_path, OPEN + AUDITED + purge)) == []
 
 
+def test_data_that_is_revealed_only_along_with_other_data_is_not_named(tmp_path):
+    text = """
+def add_order(con): con.execute("REPLACE INTO orders VALUES (1, 1)")
+def add_line(con): con.execute("REPLACE INTO lines VALUES (1, 1)")
+def show(con): return con.execute("SELECT * FROM orders LEFT JOIN lines USING (k)").fetchall()
+"""
+    assert warnings_for(write_check_file(tmp_path, OPEN + text)) == []
+
+
 def test_on_redis_only_the_key_that_nothing_reads_is_named(tmp_path):
     text = """
 import redis

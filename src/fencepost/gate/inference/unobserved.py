@@ -15,6 +15,7 @@ from fencepost.model.base import WAIT, Call
 from fencepost.storage.parts import Part, PartKind
 
 MAX_EXPERIMENTS_PER_STEP = 8
+MAX_FURTHER_EXPERIMENTS = 12  # for each suspect part
 MAX_NAMED_PARTS = 3
 
 _AUXILIARY_NAME = re.compile(
@@ -48,7 +49,21 @@ def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Pa
                 observed.add(part)
             elif not _is_auxiliary(part, step):
                 suspects.setdefault(step.call.function, set()).add(part)
+    for part in sorted(set().union(*suspects.values()) - observed)[:MAX_EXPERIMENTS_PER_STEP]:
+        if any(_is_observed(target, model, step, part) for step in _changes_in_rich_states(model, part)):
+            observed.add(part)
     return {name: sorted(parts - observed) for name, parts in sorted(suspects.items()) if parts - observed}
+
+
+def _changes_in_rich_states(model: InferredModel, part: Part) -> list[LearnedStep]:
+    """Return further steps that change a part, after as many other operations as possible.
+
+    The search keeps only the first step of each behavior. But a reader may show the data only along with that of
+    another operation, as it shows the comments of a post only if the post exists.
+    """
+    steps = [step for step in model.machine.steps.values() if part in step.imprint.changed_data]
+    steps.sort(key=lambda step: -len({call.function for call in step.before} - {step.call.function}))
+    return steps[:MAX_FURTHER_EXPERIMENTS]
 
 
 def _is_auxiliary(part: Part, step: LearnedStep) -> bool:
