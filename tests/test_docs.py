@@ -29,7 +29,7 @@ PROGRESS_LINE = re.compile(
 )
 BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
-EXPLORED_RACES = re.compile(r"(?<=; all schedules of ).*")  # how many are complete depends on the effort
+EXPLORED_RACES = re.compile(r"(?<=; all schedules in ).*")  # how many are complete depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\((?P<path>[^)#:]*)(?:#(?P<anchor>[^)]+))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)

@@ -125,7 +125,7 @@ def checks(
     Args:
         file: The path of the check file. It is absolute, or relative to the calling file.
         seed: The random seed. By default, each run picks a new one.
-        effort: The factor for the number of random trials, as for ``--effort``.
+        effort: The factor for the budgets of the checks, as for ``--effort``.
         allow_hosts: The servers to which the code under test may connect, as for ``--allow-host``.
         block_network: Whether to refuse all other outgoing connections, as for ``--block-network``.
     """

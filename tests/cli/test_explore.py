@@ -48,7 +48,7 @@ def test_an_exception_in_the_model_is_reported_at_its_line(tmp_path):
     [
         (Status.FAILED, "no variant of the model matches the code under test; the closest is MODEL:"),
         (Status.ERROR, "cannot compare the code under test with MODEL:"),
-        (Status.TIMED_OUT, "the comparison with MODEL found no difference, but is incomplete:"),
+        (Status.SKIPPED, "the comparison with MODEL found no difference, but is incomplete:"),
     ],
 )
 def test_only_a_replay_that_passed_counts_as_a_match(status, heading):

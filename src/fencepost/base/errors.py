@@ -27,10 +27,6 @@ class NotApplicable(Unsupported):
     """The fault of a technique cannot happen to this target, so skipping the check leaves nothing untried."""
 
 
-class DeadlineExceeded(BaseException):
-    """A check has timed out. It is not an ``Exception``, so that the code under test is unlikely to catch it."""
-
-
 def exception_chain(error: BaseException) -> Iterator[BaseException]:
     """Yield the error, then the exception that was being handled when it was raised, and so on."""
     current: BaseException | None = error

@@ -124,7 +124,7 @@ class Campaign:
             seed=self._first_seed,
             warnings=self._log.warnings,
             unchecked=self._log.unchecked,
-            errors=explain_unknown(self._outcomes, strict=False) if is_finished else [],
+            errors=explain_unknown(self._outcomes) if is_finished else [],
         )
         terminal.report(run, self._display)
         return verdict

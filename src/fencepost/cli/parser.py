@@ -133,8 +133,8 @@ def _add_run_options(parser: Parser) -> None:
         help="number of checks to run in parallel (default: one per CPU)",
     )
     add("--seed", type=int, help="random seed (default: that of the previous run if it failed, otherwise a new one)")
-    add("--effort", type=number, metavar="N", help="multiply the number of random trials by N (default: 1)")
-    add("--strict", action="store_true", help="do not pass with a warning or a timeout")
+    add("--effort", type=number, metavar="N", help="multiply the budgets of the checks by N (default: 1)")
+    add("--strict", action="store_true", help="treat warnings as failures")
     add("--accept", action="store_true", help="add the failures to fencepost-accepted.toml, and remove stale entries")
     add(
         "--known",

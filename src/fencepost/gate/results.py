@@ -18,7 +18,7 @@ from fencepost.gate.explored import ExploredRace
 from fencepost.gate.stats import Stat, Stats
 
 CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a lock for a few seconds at most
-CHECK_TIMEOUT_S = 60.0
+STALL_TIMEOUT_S = 60.0
 SEED_LIMIT = 10**6  # a seed should be short enough to type
 
 SHORT = "short"
@@ -43,15 +43,15 @@ class Check:
     part: str
     seed: int = 0
     effort: float = 1
-    """Scales how much is tried at random, and the time limit."""
+    """Scales the budgets."""
     solution: str | None = None
     """For an exercise, the path of a solution to check in place of the file that the runner loaded."""
     variants: Variants = ()
     """The variant of the model to check against; empty for the model itself."""
     patience_s: float = CALL_TIMEOUT_S
     """A call that takes longer is reported as a hang."""
-    limit_s: float = CHECK_TIMEOUT_S
-    """The check is killed after this time, at an effort of 1."""
+    limit_s: float = STALL_TIMEOUT_S
+    """The check is killed if it makes no progress for this long."""
 
     @property
     def name(self) -> str:
@@ -72,8 +72,6 @@ class Status(Enum):
     PASSED = auto()
     SKIPPED = auto()
     """The check found nothing, but had to leave out some or all of its work."""
-    TIMED_OUT = auto()
-    """The check ran out of time before it found anything."""
     WARNING = auto()
     """The target does something unwise that its contract does not forbid, or its framework has a weakness."""
     KNOWN = auto()
@@ -86,7 +84,7 @@ class Status(Enum):
     @property
     def found_nothing(self) -> bool:
         """Whether the check has neither a finding nor an error."""
-        return self in (Status.PASSED, Status.SKIPPED, Status.TIMED_OUT)
+        return self in (Status.PASSED, Status.SKIPPED)
 
     @property
     def is_problem(self) -> bool:
@@ -205,7 +203,7 @@ class Result:
 
     status: Status
     message: str = ""
-    """One line: what went wrong, why the check was skipped, or where it timed out. Empty if it passed."""
+    """One line: what went wrong, or why the check was skipped. Empty if it passed."""
     reproducer: list[str] = field(default_factory=list)
     """The lines of a script that shows the violation or the error."""
     finding: Finding | None = None

@@ -43,6 +43,8 @@ class Search:
     independence: Independence
     budget: int = field(kw_only=True)
     max_preemptions: int | None = field(default=None, kw_only=True)
+    reduction_budget: int | None = field(default=None, kw_only=True)
+    """The share of partial-order reduction, if that is not to be half."""
     each_alone: Execution | None = field(default=None, kw_only=True)
     """If there are two actors that do the same: an execution of one by itself. Mirror images are then left out."""
     coverage: Coverage = field(default_factory=Coverage, init=False)
@@ -61,9 +63,8 @@ class Search:
 
     def _explore(self) -> Iterator[Execution]:
         run = learning(self.run, self.independence)
-        half = (self.budget + 1) // 2
         dpor = Dpor(without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
-        if (yield from self._take(dpor, half)):
+        if (yield from self._take(dpor, self.reduction_budget or (self.budget + 1) // 2)):
             self.coverage.complete = True
             return
 

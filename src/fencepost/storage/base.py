@@ -77,6 +77,9 @@ class Storage(Protocol[SnapshotT]):
     - Whatever it starts is released by ``remove`` or by the ``resources``, even if a check is killed.
     """
 
+    trial_cost: int = 1
+    """About how many trials on local files take as long as one trial here. It divides the budgets of the gate."""
+
     @property
     def kind(self) -> ServerKind | None:
         """The kind of server that holds the state; None if it is in local files."""

@@ -9,7 +9,6 @@ from fencepost.findings.explain.texts import EXAMPLE_FILE, load_explanation
 from fencepost.findings.kinds import Kind
 from fencepost.gate.runner import Runner, Status
 from tests.cli.helpers import fencepost, written
-from tests.gate.techniques.support import CHECK_LIMIT_S
 
 CALL_TIMEOUT_FOR_HANG_S = 2
 KINDS_WITH_OPTIONS = (Kind.CHANGED_RESULT, Kind.CONTRACT_VIOLATION)
@@ -57,7 +56,7 @@ def test_the_wrong_example_fails_with_its_kind(tmp_path, kind, example):
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "example"), EXAMPLES)
 def test_the_fixed_example_passes(tmp_path, kind, example):
-    result = run_check(tmp_path, example.fixed, example.check, limit_s=CHECK_LIMIT_S)
+    result = run_check(tmp_path, example.fixed, example.check)
     assert result.status is Status.PASSED, f"{kind}: {result.message}"
 
 

@@ -77,7 +77,7 @@ def test_a_write_that_open_overwrites_is_not_blamed_on_the_operation(model, mess
 @pytest.mark.parametrize(("error", "is_the_bug"), [("FileExistsError", True), ("Duplicate", False)])
 def test_a_reproducer_does_not_take_a_correct_error_for_a_failed_open(error, is_the_bug):
     operations = [Operation(Call("add"), result, client) for client, result in enumerate([1, 1, Raised(error)])]
-    target = SimpleNamespace(model=Unique(), traits=Traits(must_finish_checks=True))
+    target = SimpleNamespace(model=Unique(), traits=Traits(simplifies_findings=False))
     violation = Violation(NotLinearizable(tuple(operations)), steps=operations)
     simpler = with_fixed_schedule(SimpleNamespace(target=target), violation)
     assert (simpler is not None and isinstance(simpler.layout, FirstOpens)) == is_the_bug

@@ -62,11 +62,15 @@ STORAGES = {
 }
 
 
+def counter_source(before_add: str = "", storage: str = "sqlite") -> str:
+    return TEMPLATE.format(before_add=textwrap.indent(before_add, "    ")) + STORAGES[storage]
+
+
 def check_counter(
     directory: Path, before_add: str = "", *, storage: str = "sqlite", technique: str = "interleave"
 ) -> Result:
     """Check a counter that runs this code at the start of each ``add``. A call hangs after two seconds."""
-    text = TEMPLATE.format(before_add=textwrap.indent(before_add, "    ")) + STORAGES[storage]
+    text = counter_source(before_add, storage)
     return run_check(write_check_file(directory, text), Check(technique, "add", seed=1, patience_s=2))
 
 

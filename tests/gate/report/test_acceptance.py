@@ -55,7 +55,7 @@ def test_an_entry_is_stale_only_if_its_check_has_passed_with_as_much_effort(stat
     assert bool(stale) == (status is Status.PASSED and effort >= 1)
 
 
-@pytest.mark.parametrize("status", [Status.PASSED, Status.SKIPPED, Status.TIMED_OUT, Status.KNOWN])
+@pytest.mark.parametrize("status", [Status.PASSED, Status.SKIPPED, Status.KNOWN])
 def test_a_known_failure_is_gone_only_if_no_check_left_anything_out(status):
     passing = unexpectedly_passing(["check_settings.py::interleave"], [ended(name="interleave[a]"), ended(status)])
     assert bool(passing) == (status is Status.PASSED)

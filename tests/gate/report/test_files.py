@@ -60,7 +60,7 @@ def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
         pytest.param([], ["old()"], id="interrupted"),
         pytest.param([ended(effort=0.5)], ["old()"], id="less effort"),
         pytest.param([ended(name="kill[a]")], ["old()"], id="other check"),
-        pytest.param([ended(Status.SKIPPED), ended(Status.TIMED_OUT), ended(Status.ERROR)], ["old()"], id="cut short"),
+        pytest.param([ended(Status.SKIPPED), ended(Status.ERROR)], ["old()"], id="cut short"),
         pytest.param([found(file="a/check_settings.py", reproducer=["new()"])], ["new()", "old()"], id="other file"),
     ],
 )

@@ -38,7 +38,6 @@ PASSED = outcome(counts={KILLS: 1})
 EXIT_STATUSES = {
     Status.PASSED: [(0, 0), (2, 2), (2, 2)],
     Status.SKIPPED: [(0, 0), (2, 2), (2, 2)],
-    Status.TIMED_OUT: [(0, 2), (2, 2), (2, 2)],
     Status.WARNING: [(0, 1), (0, 1), (2, 1)],
     Status.KNOWN: [(0, 0), (0, 0), (2, 2)],
     Status.ERROR: [(2, 2), (2, 2), (2, 2)],
@@ -65,12 +64,11 @@ def test_the_verdict_for_each_way_in_which_a_check_can_end(status, strict):
         ([], messages.NO_CHECK_SELECTED),
         ([outcome()], messages.NOTHING_TESTED),
         ([PASSED, replace(outcome(), label="other.py")], f"other.py: {messages.NOTHING_TESTED}"),
-        ([PASSED, outcome(Status.TIMED_OUT)], messages.checks_timed_out(1)),
     ],
 )
 def test_an_unknown_verdict_has_a_reason(outcomes, reason):
     assert decide(outcomes, is_finished=True, strict=True) is Verdict.UNKNOWN
-    assert explain_unknown(outcomes, strict=True) == [reason]
+    assert explain_unknown(outcomes) == [reason]
 
 
 def test_a_row_shows_the_scenarios_as_a_share_of_the_total():
@@ -106,14 +104,6 @@ def test_a_skipped_row_gives_its_reason():
     assert (row.label, row.description) == ("skipped", "strace is not installed")
 
 
-def test_a_row_with_a_timeout_is_incomplete():
-    row = row_of(PASSED, outcome(Status.TIMED_OUT, message="in scenario 3"))
-    assert row.label == "incomplete"
-    assert row.description == (
-        "1 kill; kill[a] reached its time limit in scenario 3; that is a limit on the search, not a hang in your code"
-    )
-
-
 def test_a_row_explains_a_count_that_needs_it():
     at_risk = Stat("calls at risk", explanation="they may be lost")
     assert row_of(outcome(counts={KILLS: 1, at_risk: 2})).description == "1 kill, 2 calls at risk; they may be lost"
@@ -129,8 +119,8 @@ def test_a_row_is_incomplete_if_the_run_stopped_before_all_of_its_checks():
 
 
 def test_the_caveats_of_the_verdict_keep_their_wording():
-    rows = tabulate([outcome(Status.TIMED_OUT), outcome(Status.SKIPPED, technique="syscalls")])
-    expected = "valid (timed out before the end: kill; not all was tried: syscalls)"
+    rows = tabulate([PASSED, outcome(Status.SKIPPED, technique="syscalls")])
+    expected = "valid (not all was tried: syscalls)"
     assert verdict_with_caveats(Verdict.VALID, rows) == expected
 
 
@@ -148,8 +138,8 @@ def test_a_brief_row_has_counts_in_place_of_lists():
         for number in range(30)
     ]
     row.skipped = {"no time": ["a", "b"], "no lock": ["c"]}
-    row.timeouts = [("d", "in scenario 2"), ("e", "in scenario 3")]
+    row.explored[0].preemption_bound = 1
     assert row.brief_description == (
-        "4 kills; all schedules of 29 of 30 races; skipped 3 checks (-v says why); 2 checks ran out of time"
+        "4 kills; all schedules in 29 races, up to 1 preemption in 1 race; skipped 3 checks (-v says why)"
     )
     assert "skipped a, b (no time)" in row.description

@@ -37,47 +37,6 @@ def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, statu
     assert "'NoneType' object is not callable" in log
 
 
-@pytest.mark.slow
-def test_a_check_that_runs_out_of_time_says_how_far_it_got(tmp_path):
-    slow = INBOX.read_text().replace("    row =", "    __import__('threading').Event().wait(0.2)\n    row =")
-    write_check_file(tmp_path, slow)
-    with Runner(tmp_path / "mine.py") as runner:
-        result = runner.run(Check("interleave", "take", limit_s=12))
-    assert (result.status, result.disturbed) == (Status.TIMED_OUT, ["take"])
-    assert result.message.startswith("in pairs of calls, schedule ")
-
-
-TIME_OUT_AT_CALL = """
-import itertools
-from fencepost.base.errors import DeadlineExceeded
-_calls = itertools.count()
-_take = take
-def take(con, name, quantity):
-    if next(_calls) == {}:
-        raise DeadlineExceeded
-    return _take(con, name, quantity)
-"""
-
-
-@pytest.mark.slow
-def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
-    write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(30))
-    process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
-    assert process.stdout.rstrip().endswith("verdict: valid (timed out before the end: blocked)")
-    assert "blocked  incomplete" in process.stdout
-    assert "blocked[take] reached its time limit in scenario 3 of 10" in " ".join(process.stdout.split())
-    assert "timed out before the end" in result_file(tmp_path, "summary.md")
-
-
-def test_a_writer_whose_checks_all_timed_out_early_gives_unknown(tmp_path):
-    write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(0))
-    process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
-    assert process.returncode == 2
-    assert (
-        "take() writes, but was never tested with a fault or a concurrent call (blocked: timed out)" in process.stdout
-    )
-
-
 WITHOUT_FAILPOINTS = """
 import os
 def open(path): return path

@@ -13,7 +13,6 @@ from tests.check_files import run_check, write_check_file
 
 ROOT = Path(__file__).parents[3]
 PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
-CHECK_LIMIT_S = 600  # beyond the timeout of a test, so that a busy machine does not cut a check short
 
 
 def write_worker_solution(directory: Path, source: str) -> Path:
@@ -33,7 +32,7 @@ def run_technique(check_file: Path, technique: str, effort: float = 1) -> Iterat
     with Runner(check_file) as runner:
         for check in runner.checks:
             if check.technique == technique:
-                yield runner.run(replace(check, effort=effort, limit_s=CHECK_LIMIT_S))
+                yield runner.run(replace(check, effort=effort))
 
 
 def first_result(check_file: Path, technique: str) -> Result:

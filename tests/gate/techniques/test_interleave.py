@@ -7,7 +7,6 @@ from fencepost.gate.diagnosis.diagnose import SHARED_HANDLE_NOTE
 from fencepost.gate.explored import is_pair
 from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Runner, Status
-from fencepost.gate.stats import SCENARIOS, TOTAL
 from tests.check_files import write_check_file
 from tests.gate.techniques.inboxes import INBOX, open_that_executes
 from tests.gate.techniques.support import (
@@ -43,19 +42,6 @@ def claim(con, *arguments, **named):
     if not con.execute("SELECT 1 FROM sqlite_master WHERE name = 'by_deadline'").fetchall():
         con.execute("CREATE INDEX by_deadline ON jobs (deadline)")
     return plain_claim(con, *arguments, **named)
-"""
-
-TIMES_OUT_AFTER_100_CALLS = """
-import itertools
-from fencepost.base.errors import DeadlineExceeded
-
-plain_take = take
-calls = itertools.count()
-
-def take(con, name, quantity):
-    if next(calls) == 100:
-        raise DeadlineExceeded
-    return plain_take(con, name, quantity)
 """
 
 MOVE_IN_A_THREAD = """
@@ -304,12 +290,6 @@ def test_an_index_that_the_first_call_creates_is_missing_in_each_trial(tmp_path)
     with Runner(write_worker_solution(tmp_path, source)) as runner:
         for seed in (1, 2, 3):
             assert runner.run(Check("interleave", "claim", seed)).status is Status.FAILED
-
-
-def test_each_scenario_has_had_a_turn_when_the_time_runs_out(tmp_path):
-    result = check_source(tmp_path, INBOX + TIMES_OUT_AFTER_100_CALLS, Check("interleave", "take"))
-    assert result.status is Status.TIMED_OUT
-    assert result.stats[SCENARIOS] == result.stats[TOTAL]
 
 
 def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_path):

@@ -1,14 +1,17 @@
-"""What a technique receives for one check, and where it reports what it has tried."""
+"""What a technique receives for one check, and where it reports what it has tried.
+
+Every budget is a count, and none depends on the clock. So a seed and an effort give the same coverage on any machine.
+A budget only limits variations: each behavior among the chosen scenarios is tried, however much that costs.
+"""
 
 import math
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 from typing import TypeVar
 
 from fencepost.gate.engine.activity import ActivityMonitor
-from fencepost.gate.engine.deadline import Deadline
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.session import Session
@@ -24,6 +27,10 @@ from fencepost.model.explore import Scenario
 
 ItemT = TypeVar("ItemT")
 
+TRIALS_PER_CHECK = 400
+OPERATIONS_WITH_FULL_BUDGET = 6
+MAX_POINTS = 500  # each trial repeats the call up to its point, so the work grows with the square of their number
+
 
 @dataclass
 class Coverage:
@@ -34,12 +41,6 @@ class Coverage:
     """The operations that had a fault injected, or a rival call made, in the middle of a call."""
     explored: list[ExploredRace] = field(default_factory=list)
     """The races whose schedules have been explored, completely or in part."""
-    stage: str = ""
-    """With ``position``, how far the check got, for the report of a timeout: "pairs of calls"."""
-    position: str = ""
-    """Where the check is within its stage: "scenario 2 of 6"."""
-    stopped_early: bool = False
-    """Whether the technique noticed the deadline and returned by itself."""
     gap: str = ""
     """What the technique could not try, if it tried something else."""
 
@@ -51,13 +52,12 @@ class CheckContext:
     exploration: Exploration
     part: str
     effort: float
-    """Scales how much is tried at random. It is 1 for an ordinary run."""
+    """Scales the budgets. It is 1 for an ordinary run."""
     random: Random
     """The only source of randomness that a technique may use, so that a seed repeats the check."""
     scratch: Path
     settings: RunSettings
     activity: ActivityMonitor
-    deadline: Deadline
     may_reuse_handles: bool = True
     may_use_threads: bool = True
     """Whether the actors of a race may be threads of one process."""
@@ -101,11 +101,25 @@ class CheckContext:
         if count and during_call:
             self.coverage.disturbed.add(call.function)
 
-    def tracked(self, items: Sequence[ItemT], noun: str) -> Iterator[ItemT]:
-        """Yield the items, and keep the position up to date."""
-        for number, item in enumerate(items, 1):
-            self.coverage.position = f"{noun} {number} of {len(items)}"
-            yield item
+    def budget(self, trials: int) -> int:
+        """Scale a number of trials by the effort and the storage. If there are many operations, they have to share."""
+        operations = self.target.model.operations
+        share = min(1, OPERATIONS_WITH_FULL_BUDGET / len(operations)) if self.part in operations else 1
+        return math.ceil(trials * self.effort * share / self.target.storage.trial_cost)
+
+    @property
+    def has_trials_left(self) -> bool:
+        """Whether the check can afford further variations of what it has tried."""
+        return self.session.trials < self.budget(TRIALS_PER_CHECK)
+
+    def points(self, points: Iterable[ItemT], limit: int = MAX_POINTS) -> Iterator[ItemT]:
+        """Yield the points at which a fault can hit. If there are too many, stop early and report that as a gap."""
+        limit = round(limit * max(1, self.effort))
+        for number, point in enumerate(points):
+            if number == limit:
+                self.coverage.gap = f"only the first {limit:,} points were tried; --effort raises that limit"
+                return
+            yield point
 
     def sample(self, items: Sequence[ItemT]) -> list[ItemT]:
         """Return the items in a random order: all of them, or a share if the effort is below 1."""
@@ -113,7 +127,12 @@ class CheckContext:
 
     def scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield scenarios for this part, at most ``limit`` at an effort of 1. The session must have been entered."""
-        yield from filter(self.set_up, self.tracked(self.choose_scenarios(limit), "scenario"))
+        tried: set[Hashable] = set()
+        for scenario in self.choose_scenarios(limit):
+            behavior = (self.exploration.behavior_of(scenario), scenario.changes_state)
+            if (self.has_trials_left or behavior not in tried) and self.set_up(scenario):
+                tried.add(behavior)
+                yield scenario
 
     def choose_scenarios(self, limit: int) -> list[Scenario]:
         """Return what ``scenarios`` chooses from. Pass each one to ``set_up`` before its first trial."""
@@ -131,7 +150,7 @@ class CheckContext:
             return True
         if self.set_aside is None:
             prefix = self.session.snapshots.after(scenario.prefix).operations
-            self.set_aside = shrink_calls(self.session, self.deadline, prefix)
+            self.set_aside = shrink_calls(self.session, prefix)
         return False
 
     def set_up(self, scenario: Scenario) -> bool:
@@ -144,9 +163,7 @@ class CheckContext:
 
     def short_scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
-        for scenario in self.tracked(self._choose_short_scenarios(limit), "scenario"):
-            if self.reaches(scenario):
-                yield scenario
+        yield from filter(self.reaches, self._choose_short_scenarios(limit))
 
     def _choose_short_scenarios(self, limit: int) -> list[Scenario]:
         return list(self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))])

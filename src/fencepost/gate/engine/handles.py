@@ -9,7 +9,6 @@ from functools import cache
 from types import CoroutineType
 from typing import Protocol
 
-from fencepost.base.errors import DeadlineExceeded
 from fencepost.findings.traces import Milestone
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.calling import Tickets, error_result, model_result, start_call
@@ -114,7 +113,7 @@ class LocalHandles:
                 if isinstance(returned, CoroutineType) and (recording := current_recording()):
                     recording.coroutine = returned
                 returned = self._loops.resolve(returned)
-        except (KeyboardInterrupt, SystemExit, DeadlineExceeded):
+        except (KeyboardInterrupt, SystemExit):
             raise  # these are no results of the call: they are injected by Fencepost, or they end the process
         except BaseException as error:  # noqa: BLE001 - this includes CancelledError and the like
             record_error(error)

@@ -7,6 +7,7 @@ from functools import partial
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
+from fencepost.gate.engine.hangs import heartbeat
 from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import CancelledCall
@@ -37,6 +38,7 @@ class Invoker:
 
     def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call. The calling thread must be that of the client."""
+        heartbeat()
         if not self._target.traits.has_plain_calls:
             self._clock.advance(TIME_BETWEEN_CALLS_S)
         if call.function == WAIT:

@@ -62,6 +62,8 @@ class Session:
         self.activity = activity
         self.layout = layout
         self.call_log = CallLog()
+        self.trials = 0
+        """How often this process has gone to the start of a scenario."""
 
         loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False
@@ -127,6 +129,7 @@ class Session:
 
     def go_to(self, scenario: Scenario | None) -> StartingPoint:
         """Bring the storage to the start of a scenario, or to its initial state."""
+        self.trials += 1
         snapshot = self.snapshots.go_to(scenario)
         prefix = scenario.prefix if scenario else ()
         if prefix not in self._starting_points:

@@ -4,8 +4,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import combinations
 
-from fencepost.base.errors import DeadlineExceeded
-from fencepost.gate.engine.deadline import Deadline
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.violations.violation import Violation
@@ -16,37 +14,34 @@ from fencepost.model.history import Operation
 PAIR_WINDOW = 6  # pairs are tried only among the last calls, as their number grows with the square
 
 
-def shrink_calls(session: Session, deadline: Deadline, operations: Sequence[Operation]) -> Violation | None:
+def shrink_calls(session: Session, operations: Sequence[Operation]) -> Violation | None:
     """Make these calls again, one after another. If they fail, return the violation with the fewest calls and clients.
 
     Only the call and the client of each operation matter. Returns None if the calls pass.
     """
-    violation = _replay(session, deadline, operations)
+    violation = _replay(session, operations)
     if violation is None:
         return None
-    try:
-        has_shrunk = True
-        while has_shrunk:
-            has_shrunk = False
-            for removed in _removal_candidates(operations):
-                remaining = _without(operations, removed)
-                removed_count = len(operations) - len(remaining)
-                if removed_count < len(removed):  # the candidate is stale: a part of it was removed already
-                    continue
-                if smaller := _replay(session, deadline, remaining):
-                    operations = remaining
-                    violation = smaller
-                    has_shrunk = True
-        on_one_client = [replace(operation, client=0) for operation in operations]
-        return _replay(session, deadline, on_one_client) or violation
-    except DeadlineExceeded:  # a long reproducer is better than none
-        return violation
+    has_shrunk = True
+    while has_shrunk:
+        has_shrunk = False
+        for removed in _removal_candidates(operations):
+            remaining = _without(operations, removed)
+            removed_count = len(operations) - len(remaining)
+            if removed_count < len(removed):  # the candidate is stale: a part of it was removed already
+                continue
+            if smaller := _replay(session, remaining):
+                operations = remaining
+                violation = smaller
+                has_shrunk = True
+    on_one_client = [replace(operation, client=0) for operation in operations]
+    return _replay(session, on_one_client) or violation
 
 
-def shrink_scenario(session: Session, deadline: Deadline, scenario: Scenario) -> Violation | None:
+def shrink_scenario(session: Session, scenario: Scenario) -> Violation | None:
     """Make the prefix and the call of a scenario on one open handle, and shrink them if they fail."""
     calls = (*scenario.prefix, scenario.call)
-    return shrink_calls(session, deadline, [Operation(call, result=None) for call in calls])
+    return shrink_calls(session, [Operation(call, result=None) for call in calls])
 
 
 def _removal_candidates(operations: Sequence[Operation]) -> Iterator[tuple[Operation, ...]]:
@@ -68,7 +63,7 @@ def _without(operations: Sequence[Operation], removed: Sequence[Operation]) -> l
     ]
 
 
-def _replay(session: Session, deadline: Deadline, operations: Sequence[Operation]) -> Violation | None:
+def _replay(session: Session, operations: Sequence[Operation]) -> Violation | None:
     """Make the calls on an empty storage. Return None if they pass, or if the model does not allow them."""
     trial = Trial(session)
     try:
@@ -78,8 +73,6 @@ def _replay(session: Session, deadline: Deadline, operations: Sequence[Operation
             trial.call_and_check(operation.call, operation.client)
         trial.check_final_state()
     except Violation as violation:
-        if deadline.may_have_caused(violation):  # the code under test swallowed ``DeadlineExceeded``
-            raise DeadlineExceeded from None
         return violation
     return None
 

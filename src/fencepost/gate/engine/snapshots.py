@@ -9,6 +9,7 @@ from typing import Any
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.fork import TEMPORARY_DIRECTORY
+from fencepost.gate.engine.hangs import heartbeat
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.direct_state import DirectState
@@ -95,6 +96,7 @@ class Snapshots:
 
     def restore(self, snapshot: Snapshot) -> None:
         """Put the storage, the clock and the tickets back. Handles are closed, unless they are being reused."""
+        heartbeat()
         if snapshot.content is None and (setup := self._target.setup):
             snapshot = replace(snapshot, content=setup.content, time=snapshot.time + setup.elapsed_s)
         if not self._reuse.is_active:

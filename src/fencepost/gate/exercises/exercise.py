@@ -34,7 +34,7 @@ EXERCISE_TRAITS = Traits(
     has_stateless_handles=True,
     may_wrap_lock_errors=False,  # the contract requires the database's own exception
     may_have_mistakes=False,
-    must_finish_checks=True,
+    simplifies_findings=False,
 )
 
 

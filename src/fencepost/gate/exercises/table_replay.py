@@ -6,6 +6,7 @@ raised in each of its fault hooks (``Model.hooks``).
 """
 
 import contextlib
+import math
 import sqlite3
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -17,7 +18,7 @@ from fencepost.gate.exercises.problems import PartialCommit, TablesNotWritable, 
 from fencepost.gate.exercises.rows import RowsUnavailable
 from fencepost.gate.exercises.tables import StateConnection, TableState
 from fencepost.gate.stats import STEPS, Stat
-from fencepost.gate.techniques.replay import Replay
+from fencepost.gate.techniques.replay import MAX_TRANSITIONS, Replay, TransitionChooser
 from fencepost.gate.violations.problems import Problem, WrongResult, WrongState
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Raised
@@ -63,7 +64,7 @@ class _Step:
 
 
 class TableReplay(Replay):
-    """Runs every transition of the model from a state that was written directly into the tables."""
+    """Runs each transition from a state that was written directly into the tables."""
 
     def __init__(self, table_state: TableState) -> None:
         self._table_state = table_state
@@ -86,14 +87,15 @@ class TableReplay(Replay):
 
 
 def _steps_from(context: CheckContext, space: StateSpace, indices: Sequence[int]) -> list[_Step]:
-    first_of_each_kind = {scenario.transition for scenario in space.kinds.values()}
+    # On SQLite, this replay is fast enough for all transitions.
+    chooser = TransitionChooser(context, space, MAX_TRANSITIONS if context.target.storage.kind else math.inf)
     model = context.target.model
     steps = []
     for index in indices:
-        for scenario in space.scenarios(index):
+        for scenario in chooser.choose(space.scenarios(index)):
             hooks = model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
             steps.append(_Step(scenario, hooks))
-            if hooks and scenario.transition in first_of_each_kind:
+            if hooks and scenario.transition in chooser.first_of_each_kind:
                 steps += [_Step(scenario, hooks, failing_hook) for failing_hook in hooks]
     return steps
 
@@ -185,10 +187,9 @@ class _Stepper:
         call, in which case the reproducer only opens a handle.
         """
         session = self._context.session
-        deadline = self._context.deadline
         with on_failpoint(None):  # ``at_failpoint`` must not mistake these calls for part of the step
             if step.failing_hook is None:
-                shrunk = shrink_scenario(session, deadline, step.scenario)
+                shrunk = shrink_scenario(session, step.scenario)
                 if shrunk is not None:
                     return shrunk
             trial = Trial(session, step.scenario if operation else None)

@@ -16,8 +16,8 @@ from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import post_internal_error
-from fencepost.gate.engine.deadline import check_signals_delayed
 from fencepost.gate.engine.fork import Fork
+from fencepost.gate.engine.hangs import hang_signal_delayed
 from fencepost.gate.engine.normalization import generalize
 from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.snapshots import Prefix
@@ -142,7 +142,7 @@ class Baseline:
             self._start()
         request = QueryMessage(os.getpid(), query)
         processes = self._processes[:1] if query.undone else self._processes  # a part may have a random name
-        with check_signals_delayed():  # they could leave half a message in a pipe that all checks share
+        with hang_signal_delayed():  # it could leave half a message in a pipe that all checks share
             if self._target.storage.kind is None:  # without a server, the two processes can work in parallel
                 for process in processes:
                     _send(process, request)

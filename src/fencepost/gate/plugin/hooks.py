@@ -213,7 +213,7 @@ class GatePlugin:
         is_finished = not (self._pending or self._was_aborted)
         verdict = decide(self._outcomes, is_finished=is_finished, strict=self._settings.strict)
         if verdict is Verdict.UNKNOWN and is_finished:
-            self._errors += explain_unknown(self._outcomes, strict=self._settings.strict)
+            self._errors += explain_unknown(self._outcomes)
         if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
             self._errors.append(messages.FILE_CHANGED)
             return Verdict.UNKNOWN

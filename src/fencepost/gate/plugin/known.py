@@ -53,7 +53,7 @@ def _passes(name: str, outcomes: Sequence[Outcome]) -> bool:
     # The failure may be in what a check has left out: strace may be missing, for example.
     has_gap = any(result.status is Status.SKIPPED and result.is_applicable for result in results)
     statuses = {result.status for result in results}
-    return Status.PASSED in statuses and not has_gap and statuses.isdisjoint({Status.KNOWN, Status.TIMED_OUT})
+    return Status.PASSED in statuses and not has_gap and Status.KNOWN not in statuses
 
 
 def _matches_file(name: str, path: Path) -> bool:

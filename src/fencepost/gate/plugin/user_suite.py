@@ -71,8 +71,6 @@ def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
         pytest.fail(f"error: {messages.unseen_drivers(result.unseen_drivers)}", pytrace=False)
     if outcome.is_accepted:
         pytest.xfail(f"accepted: {result.message}")
-    if result.status is Status.TIMED_OUT:
-        pytest.skip(outcome_text(outcome))
     if result.status is Status.SKIPPED and not result.stats.tried_anything:
         pytest.skip(result.message)
 

@@ -1,11 +1,11 @@
-"""Builds the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
+"""Builds the results of checks that end without a ``Violation``: a pass, a hang, an exit or an error."""
 
 from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.remedies import remedy_for
 from fencepost.gate.diagnosis.symptoms import hang_message
-from fencepost.gate.engine.context import CheckContext, Coverage
+from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.report.findings import citations
 from fencepost.gate.results import Check, Finding, Result, Status
 from fencepost.gate.stats import SCENARIOS
@@ -40,15 +40,9 @@ def _why_nothing_was_tried(context: CheckContext) -> str | None:
     return "the call reaches no failpoint"
 
 
-def timed_out(coverage: Coverage) -> Result:
-    """Return the result of a check that reached its deadline without a finding."""
-    position = ", ".join(text for text in (coverage.stage, coverage.position) if text)
-    return Result(Status.TIMED_OUT, f"in {position}" if position else "during setup")
-
-
 def killed_at_limit(seconds: float) -> Result:
-    """Return the result of a check that reached its hard limit, because it ignored its deadline or had none."""
-    return Result(Status.ERROR, f"the check timed out after {seconds:g} s")
+    """Return the result of a check that hangs outside of any call."""
+    return Result(Status.ERROR, f"the check timed out after {seconds:g} s without progress")
 
 
 def unexplained_hang(call: str, check: Check) -> Diagnostic:

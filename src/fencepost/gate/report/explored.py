@@ -1,5 +1,6 @@
 """Says in the table for which concurrent calls all schedules were explored."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations_with_replacement
 
@@ -10,12 +11,11 @@ MAX_NAMED_PAIRS = 6  # ``verdict.json`` has all of them
 
 
 def summarize_explored(races: Sequence[ExploredRace]) -> list[str]:
-    """Say only how many of the races were explored completely."""
-    if not races:
-        return []
-    complete = sum(race.is_complete for race in races)
-    share = f"{complete:,} of " if complete < len(races) else ""
-    phrases = [f"all schedules of {share}{counted(len(races), 'race')}"]
+    """Say only how many of the races were explored completely, and how many up to each bound."""
+    groups = sorted((ExploredGroup([race]) for race in races), key=_rank)
+    counts = Counter(map(_extent, groups))
+    extents = [f"{extent} in {counted(count, 'race')}" for extent, count in counts.items()]
+    phrases = [", ".join(extents)] if extents else []
     if any(race.polled for race in races):
         phrases.append("polling loops were cut short")
     return phrases

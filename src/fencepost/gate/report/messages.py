@@ -26,10 +26,6 @@ def interrupted(unfinished: int) -> str:
     return f"interrupted; {counted(unfinished, 'check')} did not finish" if unfinished else "interrupted"
 
 
-def checks_timed_out(count: int) -> str:
-    return f"{counted(count, 'check')} ran out of time; make the operations faster, or lower --effort"
-
-
 def import_exits(path: Path) -> str:
     return f"{path}: the process exited while importing this file"
 

@@ -88,8 +88,6 @@ def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bo
 
 def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = False) -> str:
     """Return the message of a test that stands for a single check. Only ``verbose`` includes the reproducer."""
-    if outcome.result.status is Status.TIMED_OUT:
-        return f"incomplete: timed out {outcome.result.message}"
     finding = outcome.result.finding
     if not finding:
         return styles.plain([*_error_with_details(outcome), *_rerun_lines(outcome)])

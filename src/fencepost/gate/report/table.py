@@ -7,13 +7,12 @@ from fencepost.base.text import counted
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report.explored import describe_explored, summarize_explored
 from fencepost.gate.report.outcomes import Outcome
-from fencepost.gate.results import SHORT, Check, Status, Verdict
+from fencepost.gate.results import Check, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
 
 STATUS_LABELS = {
     Status.PASSED: "passed",
     Status.SKIPPED: "skipped",
-    Status.TIMED_OUT: "incomplete",
     Status.WARNING: "warning",
     Status.KNOWN: "known failure",
     Status.ERROR: "error",
@@ -37,8 +36,6 @@ class Row:
     """The skipped parts, grouped by the reason for skipping them."""
     has_skipped_work: bool = False
     """Whether a part was skipped although it applies to the file."""
-    timeouts: list[tuple[str, str]] = field(default_factory=list)
-    """Each part that timed out, and where it was at the time."""
     unseen_drivers: list[str] = field(default_factory=list)
     unfinished: int = 0
     """The number of selected checks that have no outcome, because the run was stopped."""
@@ -59,25 +56,21 @@ class Row:
         if result.status is Status.SKIPPED:
             self.skipped.setdefault(result.message, []).append(outcome.check.part)
             self.has_skipped_work |= result.is_applicable
-        if result.status is Status.TIMED_OUT:
-            self.timeouts.append((outcome.check.part, result.message))
         self.unseen_drivers = sorted({*self.unseen_drivers, *result.unseen_drivers})
 
     @property
     def status(self) -> Status:
-        """The status of the row. It is ``PASSED`` only if something was tried, with no timeout or unseen driver."""
+        """The status of the row. It is ``PASSED`` only if something was tried, with no unseen driver."""
         if self.worst_status.is_problem:
             return self.worst_status
         if self.unseen_drivers:
             return Status.ERROR
-        if self.timeouts:
-            return Status.TIMED_OUT
         return Status.PASSED if self.stats.tried_anything else Status.SKIPPED
 
     @property
-    def displayed_status(self) -> Status:
-        """Like ``status``, but a row with unfinished checks is as incomplete as one that timed out."""
-        return Status.TIMED_OUT if self.unfinished and self.status.found_nothing else self.status
+    def is_incomplete(self) -> bool:
+        """Whether the run was stopped before the checks had finished or found anything."""
+        return self.unfinished > 0 and self.status.found_nothing
 
     @property
     def has_gap(self) -> bool:
@@ -88,7 +81,7 @@ class Row:
 
     @property
     def label(self) -> str:
-        return STATUS_LABELS[self.displayed_status]
+        return "incomplete" if self.is_incomplete else STATUS_LABELS[self.status]
 
     @property
     def description(self) -> str:
@@ -115,23 +108,11 @@ class Row:
             phrases += self._describe_skips(is_whole_row=not phrases, is_brief=is_brief)
         if self.stopped_at_accepted:
             phrases.append(f"{counted(self.stopped_at_accepted, 'check')} stopped at an accepted finding")
-        phrases += self._describe_timeouts(is_brief=is_brief)
         if self.unfinished:
             phrases.append(f"{counted(self.unfinished, 'check')} did not finish")
         if self.unseen_drivers:
             phrases.append(f"cannot intercept {' or '.join(self.unseen_drivers)}")
         return "; ".join(phrases)
-
-    def _describe_timeouts(self, *, is_brief: bool) -> list[str]:
-        if not self.timeouts:
-            return []
-        if is_brief and len(self.timeouts) > 1:
-            return [f"{len(self.timeouts):,} checks ran out of time"]
-        phrases = []
-        for part, position in self.timeouts:
-            check = "the check of the shortest scenarios" if part == SHORT else f"{self.technique}[{part}]"
-            phrases.append(f"{check} reached its time limit {position}")
-        return [*phrases, "that is a limit on the search, not a hang in your code"]
 
     def _describe_skips(self, *, is_whole_row: bool, is_brief: bool) -> list[str]:
         if not self.skipped:
@@ -160,18 +141,14 @@ def tabulate(outcomes: Iterable[Outcome], unfinished: Iterable[tuple[str, Check]
 
 
 def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
-    """Say which techniques of a valid run timed out or left a gap, or return None if there are none.
+    """Say which techniques of a valid run left a gap, or return None if there are none.
 
     Scripts read the ``verdict:`` line, so this wording must not change.
     """
     if verdict is not Verdict.VALID:
         return None
-    phrases = []
-    if timed_out := {row.technique for row in rows if row.timeouts}:
-        phrases.append(f"timed out before the end: {', '.join(sorted(timed_out))}")
-    if skipped := {row.technique for row in rows if row.has_gap}:
-        phrases.append(f"not all was tried: {', '.join(sorted(skipped))}")
-    return "; ".join(phrases) if phrases else None
+    skipped = {row.technique for row in rows if row.has_gap}
+    return f"not all was tried: {', '.join(sorted(skipped))}" if skipped else None
 
 
 def verdict_with_caveats(verdict: Verdict, rows: Sequence[Row]) -> str:

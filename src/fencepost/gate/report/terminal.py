@@ -23,13 +23,11 @@ from fencepost.gate.results import Status, Verdict
 _STATUS_STYLES = {
     Status.PASSED: styles.GOOD,
     Status.SKIPPED: styles.FAINT,
-    Status.TIMED_OUT: styles.CAUTION,
     Status.WARNING: styles.CAUTION,
     Status.KNOWN: styles.CAUTION,
     Status.ERROR: styles.BAD,
     Status.FAILED: styles.BAD,
 }
-TIMED_OUT_NOTE = "note:    checks that ran out of time count as passed; -v says how far they got"
 _VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verdict.UNKNOWN: styles.CAUTION}
 
 
@@ -68,7 +66,7 @@ def table_lines(rows: Sequence[Row], width: int | None = None, *, verbose: bool 
         for row in (row for row in rows if row.file == file):
             cells = Text.assemble(
                 f"  {row.technique:<{technique_width}}  ",
-                (f"{row.label:<{label_width}}", _STATUS_STYLES[row.displayed_status]),
+                (f"{row.label:<{label_width}}", styles.CAUTION if row.is_incomplete else _STATUS_STYLES[row.status]),
                 (f" {row.seconds:>6.1f} s  ", styles.FAINT),
             )
             lines += styles.hanging(cells, row.description if verbose else row.brief_description, width)
@@ -102,8 +100,6 @@ def _output_lines(run: Run) -> list[Text]:
 
 def _closing_lines(run: Run) -> list[Text]:
     lines = [Text(f"found:   {count_groups(run.groups)}")] if run.groups else []
-    if run.verdict is Verdict.VALID and any(row.timeouts for row in run.rows):
-        lines.append(Text(TIMED_OUT_NOTE, styles.CAUTION))
     lines.append(Text(f"seed:    {run.seed}"))
     lines.append(Text(f"report:  {relative_path(run.directory / page.FILE_NAME)}"))
     verdict = Text.assemble("verdict: ", (run.verdict.value, _VERDICT_STYLES[run.verdict]))

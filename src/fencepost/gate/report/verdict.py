@@ -14,13 +14,12 @@ from fencepost.gate.results import Result, Status, Verdict
 _VERDICTS = {
     Status.PASSED: Verdict.VALID,
     Status.SKIPPED: Verdict.VALID,  # no machine and no target allows every technique; the verdict names the gap
-    Status.TIMED_OUT: Verdict.VALID,
     Status.WARNING: Verdict.VALID,
     Status.KNOWN: Verdict.VALID,
     Status.ERROR: Verdict.UNKNOWN,
     Status.FAILED: Verdict.INVALID,
 }
-_STRICT_VERDICTS = _VERDICTS | {Status.TIMED_OUT: Verdict.UNKNOWN, Status.WARNING: Verdict.INVALID}
+_STRICT_VERDICTS = _VERDICTS | {Status.WARNING: Verdict.INVALID}
 
 
 def best_verdict(status: Status, *, strict: bool) -> Verdict:
@@ -43,15 +42,12 @@ def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> V
     return Verdict.VALID
 
 
-def explain_unknown(outcomes: Sequence[Outcome], *, strict: bool) -> list[str]:
+def explain_unknown(outcomes: Sequence[Outcome]) -> list[str]:
     """Return the reasons why a finished run is ``UNKNOWN``. There are none if a check has reported its own."""
     if not outcomes:
         return [messages.NO_CHECK_SELECTED]
     if any(outcome.result.failed for outcome in outcomes):
         return []
-    timeouts = sum(outcome.result.status is Status.TIMED_OUT for outcome in outcomes)
-    if timeouts and not passes(Status.TIMED_OUT, strict=strict):
-        return [messages.checks_timed_out(timeouts)]
     if not any(map(_has_tested, outcomes)):
         return [messages.NOTHING_TESTED]
     return [f"{file}: {messages.NOTHING_TESTED}" for file in _untested_files(outcomes)]
@@ -105,8 +101,6 @@ def _explain_untested(writer: str, outcomes: Sequence[Outcome]) -> str:
 
 
 def _why_nothing_was_injected(result: Result) -> str:
-    if result.status is Status.TIMED_OUT:
-        return "timed out"
     if result.status is Status.SKIPPED:
         return result.message
     return "no statement or file access was intercepted"

@@ -24,7 +24,6 @@ FILE_NAME = "verdict.json"
 _STATUS_VALUES = {
     Status.PASSED: "right",
     Status.SKIPPED: "not tried",
-    Status.TIMED_OUT: "timed out",
     Status.WARNING: "advice",
     Status.KNOWN: "known",
     Status.ERROR: "unknown",
@@ -120,7 +119,7 @@ def _encode_row(row: Row) -> JsonObject:
         "seconds": row.seconds,
         "did": row.stats.by_key(),
         "untried": row.skipped,
-        "timed_out": [f"{part} {position}" for part, position in row.timeouts],
+        "timed_out": [],  # always empty, but readers may rely on the key
         "unseen_drivers": row.unseen_drivers,
         "races": [_encode_races(workload, group) for workload, group in by_workload(row.explored).items()],
     }
@@ -151,7 +150,7 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "program": (result.finding and result.finding.script) or standalone(result.reproducer),
         "did": result.stats.by_key(),
         "seconds": result.seconds,
-        "timed_out": "",  # a check that timed out is not a failure, but readers may rely on the key
+        "timed_out": "",  # always empty, but readers may rely on the key
         "disturbed": result.disturbed,
         "writer": result.writer or "",
         "unseen_drivers": result.unseen_drivers,

@@ -3,7 +3,6 @@
 import gc
 import importlib
 import json
-import math
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -36,7 +35,6 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile
 from fencepost.gate.techniques.replay import Replay, repeat_baseline
 
-SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
 PROBE_PATIENCE_S = 5  # arbitrary calls in a row may wait for each other
@@ -220,7 +218,7 @@ class CallSuite(Suite):
             may_reuse_handles=self._may_reuse_handles,
             may_use_threads=self._may_use_threads,
         )
-        limits = _limits(check, profile, must_finish=self._target.traits.must_finish_checks)
+        limits = Limits(stall_s=check.limit_s, call_s=check.patience_s)
         try:
             return self._supervisor.run(job, limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
@@ -246,13 +244,6 @@ def _open_and_close(context: CheckContext) -> None:
 
 def _list_module_state(context: CheckContext) -> None:
     context.output += map(json.dumps, variables_to_restore(context.session))
-
-
-def _limits(check: Check, profile: Profile, *, must_finish: bool) -> Limits:
-    limit_s = check.limit_s * max(1, check.effort)
-    if must_finish:
-        return Limits(soft_s=math.inf, hard_s=limit_s * profile.limit_factor, call_s=check.patience_s)
-    return Limits(soft_s=limit_s * SOFT_LIMIT_SHARE, hard_s=limit_s, call_s=check.patience_s)
 
 
 def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) -> None:

@@ -2,19 +2,16 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from random import Random
-from typing import TypeGuard
 
-from fencepost.base.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
+from fencepost.base.errors import ConfigError, Unsupported, exception_chain
 from fencepost.base.notices import post_internal_error
 from fencepost.findings.accepted import Key
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.diagnosis.diagnose import as_reported, diagnose
 from fencepost.gate.engine.activity import Activity
 from fencepost.gate.engine.context import CheckContext, Coverage
-from fencepost.gate.engine.deadline import Deadline
 from fencepost.gate.engine.effect_oracle import UNCOMPARED
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import endings
@@ -73,17 +70,15 @@ class CheckJob(Job[CheckReport]):
             scratch=workspace.scratch,
             settings=self.settings,
             activity=workspace.activity,
-            deadline=workspace.deadline,
             may_reuse_handles=self.may_reuse_handles,
             may_use_threads=self.may_use_threads,
-            pass_over=partial(self._pass_over, workspace.deadline),
+            pass_over=self._pass_over,
         )
         self._active_context = context
         self._technique_stats = context.stats
         error: BaseException | None = None
         try:
-            with workspace.deadline.enforced():
-                self.function(context)
+            self.function(context)
         except BaseException as raised:  # noqa: BLE001 - every exception becomes a result
             error = raised
         workspace.exit_if_stray_fork()
@@ -102,9 +97,9 @@ class CheckJob(Job[CheckReport]):
         )
         return replace(report, result=result)
 
-    def _pass_over(self, deadline: Deadline, violation: Violation) -> bool:
+    def _pass_over(self, violation: Violation) -> bool:
         """Return whether the user has accepted this violation, and if so, remember it for the report."""
-        if not self.settings.accepted or deadline.may_have_caused(violation):
+        if not self.settings.accepted:
             return False
         key = key_of(diagnose(violation, self.exploration.target), self.check, Path(self.settings.project))
         accepted = next((each for each in self.settings.accepted if covers(each, key)), None)
@@ -113,8 +108,8 @@ class CheckJob(Job[CheckReport]):
         return accepted is not None
 
     def _report_return(self, context: CheckContext) -> CheckReport:
-        """Report an accepted finding if there is one, unless that would hide a timeout or a gap."""
-        result = _result_of_return(context)
+        """Report an accepted finding if there is one, unless that would hide a gap."""
+        result = endings.completed(context)
         if result.status is not Status.PASSED or not self._passed_over:
             return CheckReport(result)
         report = self._report_violation(next(iter(self._passed_over.values())))
@@ -123,7 +118,7 @@ class CheckJob(Job[CheckReport]):
     def _report_set_aside(self, context: CheckContext) -> CheckReport | None:
         """Report the violation that the technique has set aside, unless it is accepted."""
         violation = context.set_aside
-        if not _is_genuine_violation(violation, context.deadline) or self._pass_over(context.deadline, violation):
+        if violation is None or self._pass_over(violation):
             return None
         return self._report_violation(violation)
 
@@ -148,32 +143,28 @@ class CheckJob(Job[CheckReport]):
     def _report_error(self, context: CheckContext, error: BaseException) -> CheckReport:
         check = self.check
         if isinstance(error, Unsupported):
-            return self._report_masked_violation(context, error) or CheckReport(endings.skipped(error))
+            return self._report_masked_violation(error) or CheckReport(endings.skipped(error))
         if isinstance(error, ConfigError):
             return CheckReport(Result.from_config_error(error))
-        if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
+        if not isinstance(error, Exception):  # such as SystemExit
             diagnostic, draft = self._explain_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
             return CheckReport(endings.fatal_call(diagnostic, context.target, check), draft)
-        if _is_genuine_violation(error, context.deadline):
+        if isinstance(error, Violation):
             report = self._report_violation(error)
             return self._simpler_report(context, error) or report
 
-        # ``DeadlineExceeded`` can interrupt any line, so an exception that follows it also counts as a timeout.
-        if isinstance(error, DeadlineExceeded) or context.deadline.was_raised:
-            return self._report_masked_violation(context, error) or CheckReport(endings.timed_out(context.coverage))
-
         post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
         fallback = CheckReport(Result(Status.ERROR, endings.describe_error(error)))
-        return self._report_masked_violation(context, error) or fallback
+        return self._report_masked_violation(error) or fallback
 
-    def _report_masked_violation(self, context: CheckContext, error: BaseException) -> CheckReport | None:
+    def _report_masked_violation(self, error: BaseException) -> CheckReport | None:
         """Report the violation that was being handled when ``error`` was raised, if there is one.
 
-        The violation still counts if shrinking or cleanup then failed or ran out of time. It is not simplified, because
-        that would take more of the shrinking and cleanup that just went wrong.
+        The violation still counts if shrinking or cleanup then failed. It is not simplified, because that would take
+        more of the shrinking and cleanup that just went wrong.
         """
         for cause in exception_chain(error):
-            if _is_genuine_violation(cause, context.deadline):
+            if isinstance(cause, Violation):
                 return self._report_violation(cause)
         return None
 
@@ -182,17 +173,16 @@ class CheckJob(Job[CheckReport]):
         if self.profile.only_warns or violation.framework:
             return None
         try:
-            with context.deadline.enforced():
-                simpler = without_faults(context, violation)
-                needs_no_fault = simpler is not None
-                if simpler is None and self.profile.depends_on_timing:
-                    self._active_context = _with_new_session_and_coverage(context)
-                    simpler = with_fixed_schedule(self._active_context, violation)
+            simpler = without_faults(context, violation)
+            needs_no_fault = simpler is not None
+            if simpler is None and self.profile.depends_on_timing:
+                self._active_context = _with_new_session_and_coverage(context)
+                simpler = with_fixed_schedule(self._active_context, violation)
         except BaseException as error:  # noqa: BLE001 - the caller falls back on the original violation
-            if isinstance(error, Exception) and not context.deadline.was_raised:
+            if isinstance(error, Exception):
                 post_internal_error(error, f"while shrinking a finding of {self.check.name}")
             return None
-        if _is_genuine_violation(simpler, context.deadline):
+        if simpler is not None:
             return self._report_violation(simpler, without_fault=needs_no_fault)
         return None
 
@@ -212,18 +202,6 @@ def _count_uncompared_effects(context: CheckContext) -> None:
     oracle = context.current_session.effect_oracle if context.current_session else None
     if oracle and oracle.uncompared_count:
         context.stats[UNCOMPARED] += oracle.uncompared_count
-
-
-def _result_of_return(context: CheckContext) -> Result:
-    # A technique can also return after ``DeadlineExceeded``, if the code under test caught that exception.
-    if context.coverage.stopped_early or context.deadline.was_raised:
-        return endings.timed_out(context.coverage)
-    return endings.completed(context)
-
-
-def _is_genuine_violation(error: BaseException | None, deadline: Deadline) -> TypeGuard[Violation]:
-    """Return whether this is a violation that came before the deadline interrupted the code under test."""
-    return isinstance(error, Violation) and not deadline.may_have_caused(error)
 
 
 def _with_new_session_and_coverage(context: CheckContext) -> CheckContext:

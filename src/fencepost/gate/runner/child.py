@@ -9,8 +9,8 @@ from typing import NoReturn, Protocol, TypeVar
 
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
-from fencepost.gate.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL, Deadline
 from fencepost.gate.engine.fork import confine_to
+from fencepost.gate.engine.hangs import HANG_SIGNAL
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.stats import Stats
 
@@ -33,7 +33,6 @@ class Workspace:
 
     scratch: Path
     activity: ActivityMonitor
-    deadline: Deadline
     pid: int = field(default_factory=os.getpid)
     """The process that the supervisor started for the job."""
 
@@ -61,14 +60,13 @@ def run_job(job: Job[object], scratch: Path, activity: ActivityMonitor, pipe: Co
     """Run a job and send its outcome. If the job raises an exception, ``Fork`` sends the exception instead."""
     os.setpgid(0, 0)  # a new process group, which the supervisor can kill as a whole and Ctrl-C does not reach
     confine_to(scratch)
-    workspace = Workspace(scratch, activity, Deadline(activity))
+    workspace = Workspace(scratch, activity)
 
     def report_hang(*_: object) -> NoReturn:
         pipe.send(job.describe_hang(activity.current()))
         os._exit(0)  # skip all cleanup, which could hang as well
 
     signal.signal(HANG_SIGNAL, report_hang)
-    signal.signal(DEADLINE_SIGNAL, workspace.deadline.handle_signal)
     outcome = job.run(workspace)
     workspace.exit_if_stray_fork()
     pipe.send(outcome)

@@ -99,9 +99,9 @@ class Confirmer:
         inherited = [entry for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
         hang_s = min(check.patience_s, ENDLESS_WAIT_S) if draft.waits_forever else check.patience_s
         job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=hang_s)
-        hard_s = SETUP_TIMEOUT_S + _run_timeout_s(self._target) + MAX_SLEEP_S + check.patience_s
+        stall_s = SETUP_TIMEOUT_S + _run_timeout_s(self._target) + MAX_SLEEP_S + check.patience_s
         try:
-            verdict = self._supervisor.run(job, Limits(soft_s=math.inf, hard_s=hard_s, call_s=math.inf))
+            verdict = self._supervisor.run(job, Limits(stall_s=stall_s, call_s=math.inf))
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its reproducer
             notices.post_internal_error(error, f"while running the reproducer of {check.name}")
             return _Verdict(draft.lines, Reproduction.NOT_RUN, f"internal error: {describe_error(error)}")

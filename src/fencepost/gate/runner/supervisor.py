@@ -1,4 +1,4 @@
-"""Forks a process for each job, enforces its time limits, and cleans up after it."""
+"""Forks a process for each job, watches it for hangs, and cleans up after it."""
 
 import os
 import signal
@@ -8,8 +8,8 @@ from typing import TypeVar, cast
 
 from fencepost.base.host.orphans import Reaper
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
-from fencepost.gate.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
 from fencepost.gate.engine.fork import Fork
+from fencepost.gate.engine.hangs import HANG_SIGNAL, heartbeat_count
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.runner.child import Hang, Job, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
@@ -28,10 +28,8 @@ HANG_REPORT_S = 2.0  # how long a hanging child gets to send its reproducer
 class Limits:
     """The time limits of a job. Time in which its processes wait for a CPU does not count."""
 
-    soft_s: float
-    """After this time, the job is asked to stop."""
-    hard_s: float
-    """After this time, the job is killed."""
+    stall_s: float
+    """The job is killed after this time without a ``heartbeat``."""
     call_s: float
     """A call that takes longer than this counts as a hang."""
 
@@ -45,7 +43,7 @@ class Exit:
 
 @dataclass(frozen=True)
 class Killed:
-    """The child was killed at its hard limit."""
+    """The child was killed, because it made no progress for this long."""
 
     seconds: float
 
@@ -76,10 +74,11 @@ class Supervisor:
 
 
 def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
-    """Wait for the child's message, and signal the child when a limit is reached."""
+    """Wait for the child's message, and signal the child if a call hangs."""
     stopwatch = Stopwatch(child.pid)
     elapsed_s = 0.0
-    kill_at_s = limits.hard_s
+    kill_at_s = limits.stall_s
+    heartbeats = heartbeat_count()
     activity = Activity()
     activity_since_s = 0.0
     hang: Hang | None = None
@@ -88,6 +87,9 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
             message = child.receive()
             return Exit(monitor.current()) if message is None else message
         elapsed_s = stopwatch.elapsed()
+        if hang is None and heartbeat_count() != heartbeats:
+            heartbeats = heartbeat_count()
+            kill_at_s = elapsed_s + limits.stall_s
         if monitor.current() != activity:
             activity = monitor.current()
             activity_since_s = elapsed_s
@@ -96,7 +98,4 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
             kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)
-        elif elapsed_s > limits.soft_s:
-            # This repeats at every poll, because the code under test may swallow the exception.
-            os.kill(child.pid, DEADLINE_SIGNAL)
-    return hang or Killed(kill_at_s)
+    return hang or Killed(limits.stall_s)

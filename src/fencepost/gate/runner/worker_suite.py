@@ -232,8 +232,7 @@ class WorkerSuite(Suite):
         return confirmation
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
-        # There is no soft limit, because a run that is stopped early proves nothing.
-        limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
+        limits = Limits(stall_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner

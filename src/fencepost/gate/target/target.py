@@ -32,8 +32,8 @@ class Traits:
     """An error that was raised while a lock error was being handled counts as a lock error, whatever its type."""
     may_have_mistakes: bool = True
     """The user wrote the module that calls the code under test, so an error in it may be a typo, not a bug."""
-    must_finish_checks: bool = False
-    """A check must not stop early for lack of time, and so spends none on shrinking."""
+    simplifies_findings: bool = True
+    """A finding is tried again without its fault, or in a fixed schedule. An exercise has thorough checks for both."""
 
 
 @dataclass(eq=False, kw_only=True)

@@ -28,8 +28,6 @@ class Profile:
     """A finding may not recur, so the runner tries to reproduce it with a fixed schedule."""
     races_in_threads: bool = False
     """The technique lets threads stand in for processes, if ``CheckContext.may_use_threads`` allows it."""
-    limit_factor: float = 1
-    """Multiplies the time limit of a check that must finish. Any other check instead stops early, and still counts."""
     runs_in_chaos: bool = False
     """``fencepost chaos`` runs the technique repeatedly."""
     only_warns: bool = False
@@ -48,8 +46,8 @@ class Technique(Protocol):
     - It counts in ``context.stats`` only what really happened, such as a fault that a call reached. A check
       without any count is reported as skipped.
     - It raises ``Unsupported`` if it turns out that it cannot work on this target or this machine.
-    - It lets ``DeadlineExceeded`` propagate, and can be killed at any time without leaving anything outside of
-      ``context.scratch``.
+    - It limits its work by counts, never by the clock, so that a busy machine gets the same verdict.
+    - It can be killed at any time without leaving anything outside of ``context.scratch``.
     """
 
     name: str

@@ -82,7 +82,7 @@ class Blocked(ScenarioTechnique):
         lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
         locks += [_WriteLock(number) for number, is_lockable in enumerate(lockable) if is_lockable]
         write_locks = OUT_OF_MEMORY if session.storage.kind is ServerKind.REDIS else WRITE_LOCKS
-        for lock in locks:
+        for lock in context.points(locks):
             for clients in reversed(recovery_variants(context.target)):
                 trial = partial(_call_under_lock, session, scenario, lock, clients)
                 # A failpoint number means the same in another scenario only if that has the same lockable failpoints.

@@ -72,7 +72,7 @@ def _cancel_once(context: CheckContext, canceller: Canceller) -> list[_Cancelled
         seen_outcomes.add(scenario.outcome)
         # The start and the end of a wait mostly behave alike, so similar scenarios get only the ends.
         moments = range(1, moment_count + 1) if is_first else range(2, moment_count + 1, 2)
-        for moment in moments:
+        for moment in context.points(moments):
             context.count_fault(scenario.call, CANCELLATIONS)
             count_with_cleanup = canceller.cancel(scenario, (moment,))
             if is_first:

@@ -35,8 +35,7 @@ CANCEL_PROBABILITY = 0.5
 GAP_BETWEEN_ROUNDS_S = 0.002  # on the target's clock; it covers the delay between the start of a round and its calls
 MAX_POSSIBLE_STATES = 24  # with more possible states, the model allows almost any result, so end the history
 
-# Labels for the progress display and the report.
-HISTORY_NOUN = "history"
+# Labels for the report.
 CLOSE_ACTIVITY = "close()"
 ROUND_REMARK = "the following calls ran concurrently"
 NO_OVERLAP = "no two calls ever ran at the same time"
@@ -55,7 +54,7 @@ class Crowd(ScenarioTechnique):
 
     def run(self, context: CheckContext) -> None:
         with context.session, contextlib.closing(_Processes(context)) as processes:
-            for number in context.tracked(range(round(HISTORIES * context.effort)), HISTORY_NOUN):
+            for number in range(round(HISTORIES * context.effort)):
                 # Short histories come first, because their failures are easier to read.
                 processes.run_history(rounds=1 + number % MAX_ROUNDS, never_opened=number % 2 == 1)
             for _ in range(HISTORIES):  # at a low effort, or on a single CPU, no calls may have overlapped so far

@@ -55,7 +55,7 @@ def end_forks_during_call(context: CheckContext, scenario: Scenario, exit_handle
     target = context.target
     if target.model.between(scenario.before, scenario.call):
         return 0  # the call commits more than once, so a rival may see it half done anyway
-    moments = _choose_moments(context, scenario)
+    moments = list(context.points(_choose_moments(context, scenario)))
     rivals = [] if target.options.single_client else _writing_rivals(context, scenario)
     can_close = target.defines(CLOSE) or target.close_style is not CloseStyle.NONE
     endings = [EXIT, CLOSE] if can_close else [EXIT]

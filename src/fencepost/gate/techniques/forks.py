@@ -153,7 +153,7 @@ def _look_for_shared_connection(session: Session, scenario: Scenario) -> None:
 
 
 def _race_with_forks(context: CheckContext, scenario: Scenario, moments: Sequence[Moment | None]) -> None:
-    for moment in moments:
+    for moment in context.points(moments):
         if rivals := draw_rivals(context.random, context.target.model, scenario):
             _Race(context.session, scenario, rivals[0]).run(moment)
             context.count_fault(scenario.call, FORKS)

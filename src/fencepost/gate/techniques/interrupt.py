@@ -61,7 +61,7 @@ class Interrupt(Technique):
                     continue
                 for signal_number, locations in tried_locations.items():
                     weaknesses += _interrupt_at_each_moment(context, scenario, signal_number, locations)
-        if weaknesses and not context.coverage.stopped_early:  # a warning must not hide that the check is incomplete
+        if weaknesses and not context.coverage.gap:  # a warning must not hide that the check is incomplete
             raise weaknesses[0]
 
 
@@ -72,7 +72,7 @@ def _interrupt_at_each_moment(
     session = context.session
     moments = session.reuse.survey(scenario, partial(moments_of, session, scenario, skips_frameworks=True))
     weaknesses = []
-    for moment in _choose_moments(moments, tried_locations):
+    for moment in context.points(_choose_moments(moments, tried_locations)):
         for clients in recovery_variants(context.target):
             interruption = _Interruption(session, scenario, moment, signal_number, clients)
             try:

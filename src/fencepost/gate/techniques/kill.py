@@ -9,6 +9,7 @@ For each failpoint of the call, in turn:
 A killed call may or may not have taken effect. At a fault hook, the model says which of the two is correct.
 """
 
+import itertools
 import signal
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -90,9 +91,9 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
     # Such as {"after-claim": False, "after-commit": True}: whether the change survives a kill at each hook.
     hooks = context.target.model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
     passed: list[Failpoint] = []
-    while True:
+    for number in context.points(itertools.count()):
         trial = start_trial(context, scenario)
-        pause = _kill_at(trial, scenario.call, failpoint_number=len(passed))
+        pause = _kill_at(trial, scenario.call, failpoint_number=number)
         failpoint = pause.failpoint
         is_hook = failpoint is not None and failpoint.text in hooks
         _record_outcome(trial, scenario, pause, passed, hooks)

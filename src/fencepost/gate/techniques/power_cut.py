@@ -31,6 +31,7 @@ from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_CALLS = 10
+MAX_CRASH_POINTS = 2000
 RANDOM_DISKS = 20  # at each point, in addition to the extreme ones
 RANDOM_DISKS_PER_CANCELLATION = 2  # there are many cancellations to get through
 
@@ -77,9 +78,7 @@ def _check(context: CheckContext, run: RecordedRun, first_call: int) -> None:
         return
     try:
         raise checker.violation(failure)
-    except Violation as violation:  # the runner reports this one if the search runs out of time
-        if context.deadline.has_expired:
-            raise
+    except Violation as violation:  # the runner reports this one if the second search fails
         with contextlib.suppress(ConfigError):
             on_ext4 = _Search(context, run, checker, first_call, on_ext4=True).find_failure()
             if on_ext4 is None:
@@ -124,13 +123,11 @@ class _Search:
         start_ns = self._run.recording.start_ns
         disk = Ext4Disk(start_ns) if self._on_ext4 else SimulatedDisk(start_ns)
         on_disk: float = 0  # how many calls all possible disks have held at some point
-        for point in crash_points(self._run, disk, writes_back=writes_back):
+        for point in self._context.points(crash_points(self._run, disk, writes_back=writes_back), MAX_CRASH_POINTS):
             if point.started < self._first_call:
                 continue
             held = []
             for outage in self._outages(point, disk):
-                if self._worst_loss and self._context.deadline.has_expired:
-                    return None  # report that loss, before the timeout turns it into a pass
                 counts = self._checker.possible_counts(outage, required=on_disk)
                 allowed = [count for count in counts if count >= on_disk]
                 self._count(outage, is_broken=not allowed)
@@ -145,7 +142,6 @@ class _Search:
 
     def _outages(self, point: CrashPoint, disk: SimulatedDisk) -> Iterable[Outage]:
         context = self._context
-        context.coverage.position = f"call {point.started} of {len(self._run.operations)}"
         samples = round((RANDOM_DISKS if self._is_main_check else RANDOM_DISKS_PER_CANCELLATION) * context.effort)
         brief = not self._is_main_check
         if isinstance(disk, Ext4Disk):

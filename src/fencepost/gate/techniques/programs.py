@@ -21,4 +21,4 @@ class Programs(Technique):
         return PARTS
 
     def run(self, context: CheckContext) -> None:
-        run_random_programs(context, context.session, context.effort)
+        run_random_programs(context, context.session)

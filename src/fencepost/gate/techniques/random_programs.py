@@ -12,7 +12,6 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import TypeVar
 
-from fencepost.base.errors import DeadlineExceeded
 from fencepost.base.patching import patched
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
@@ -41,11 +40,7 @@ PROGRAMS = Stat("programs", plural="call sequences", singular="call sequence")
 CALLS = Stat("calls")
 
 
-class _StopSearch(KeyboardInterrupt):
-    """Ends the search at the deadline. Hypothesis would treat any exception but an interrupt as a failure."""
-
-
-def run_random_programs(context: CheckContext, session: Session, effort: float) -> None:
+def run_random_programs(context: CheckContext, session: Session, count: int = MAX_PROGRAMS) -> None:
     """Enter the session, and raise a shrunk ``Violation`` if a program fails."""
     # ruff: disable[PLC0415] - Hypothesis is slow to import, and most techniques do not need it
     import hypothesis
@@ -53,11 +48,10 @@ def run_random_programs(context: CheckContext, session: Session, effort: float) 
     from fencepost.gate.techniques.example_database import example_database
     # ruff: enable[PLC0415]
 
-    count = round(MAX_PROGRAMS * effort)
-    runner = _ProgramRunner(context, session, count)
+    runner = _ProgramRunner(context, session)
 
     @hypothesis.settings(
-        max_examples=count,
+        max_examples=context.budget(count),
         deadline=None,
         derandomize=False,  # Hypothesis would turn it on in CI, and ignore our seed
         database=example_database(context.settings.examples, context.target.name),
@@ -73,14 +67,12 @@ def run_random_programs(context: CheckContext, session: Session, effort: float) 
         try:
             search()
         except Violation as violation:
-            raise shrink_calls(session, context.deadline, violation.operations) or violation from None
-        except (_StopSearch, DeadlineExceeded, hypothesis.errors.Flaky):
-            # Hypothesis repeats a failing program. The failure counts even if it passes then, or the time runs out.
+            raise shrink_calls(session, violation.operations) or violation from None
+        except hypothesis.errors.Flaky:
+            # Hypothesis repeats a failing program. The failure counts even if it passes then.
             if runner.first_violation:
                 raise runner.first_violation from None
-            if not context.deadline.has_expired:
-                raise
-            context.coverage.stopped_early = True
+            raise
 
 
 def _without_local_constants() -> AbstractContextManager[None]:
@@ -94,11 +86,10 @@ def _without_local_constants() -> AbstractContextManager[None]:
 class _ProgramRunner:
     """Turns drawn bytes into calls, and checks them."""
 
-    def __init__(self, context: CheckContext, session: Session, program_count: int) -> None:
+    def __init__(self, context: CheckContext, session: Session) -> None:
         self.first_violation: Violation | None = None
         self._context = context
         self._session = session
-        self._program_count = program_count
         self._model = context.target.model.large
         slow_operations = {
             scenario.call.function
@@ -121,11 +112,8 @@ class _ProgramRunner:
 
     def _run_program(self, operations: Sequence[str], numbers: Sequence[int]) -> bool:
         context = self._context
-        if context.deadline.has_expired:
-            raise _StopSearch
         trial = Trial(self._session)
         context.stats[PROGRAMS] += 1
-        context.coverage.position = f"program {context.stats[PROGRAMS]} of {self._program_count}"
 
         mix = numbers[:MIX_SIZE]
         for number in numbers[MIX_SIZE:]:

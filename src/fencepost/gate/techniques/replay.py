@@ -1,4 +1,4 @@
-"""Makes every transition of the model on the target, one call at a time and without any fault."""
+"""Makes the transitions of the model on the target, one call at a time and without any fault."""
 
 from collections.abc import Iterable, Sequence
 from functools import partial
@@ -14,6 +14,7 @@ from fencepost.gate.violations.violation import Violation
 from fencepost.model.explore import Scenario, StateSpace
 
 PART_COUNT = 12
+MAX_TRANSITIONS = 16_000  # in all parts together
 
 DETOURS = Stat("also by another way", plural="repeated via a longer path")
 UNREACHED = Stat("on ways that it does not choose", plural="unreachable")
@@ -24,7 +25,7 @@ class Replay(Technique):
     """The part "3-of-12" covers every twelfth state, beginning with the third."""
 
     name = "replay"
-    summary = "Runs every transition of the model against the real code, and raises an error in each fault hook."
+    summary = "Runs the transitions of the model against the real code, and raises an error in each fault hook."
     profile = Profile(injects_faults=False, checks_the_model=True, runs_first=True)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -42,13 +43,36 @@ class Replay(Technique):
                 context.stats[TOTAL] += space.transitions.total() if number == 1 else 0
 
     def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
-        """Make every transition that starts in the states with these indices."""
-        _replay(context, map(space.scenarios, context.tracked(indices, "state")), is_detour=False)
+        """Make the transitions that start in the states with these indices."""
+        choose = TransitionChooser(context, space, MAX_TRANSITIONS).choose
+        _replay(context, (choose(space.scenarios(index)) for index in indices), is_detour=False)
         if context.effort >= 1:
-            _replay(context, map(space.scenarios_by_detour, indices), is_detour=True)
+            _replay(context, (choose(space.scenarios_by_detour(index)) for index in indices), is_detour=True)
 
 
-def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenario]], *, is_detour: bool) -> None:
+class TransitionChooser:
+    """Chooses about ``limit`` transitions of a model that has more. The first of each kind has priority."""
+
+    def __init__(self, context: CheckContext, space: StateSpace, limit: float) -> None:
+        self.first_of_each_kind = {scenario.transition for scenario in space.kinds.values()}
+        self._random = context.random
+        spaces = context.exploration.spaces
+        kinds = sum(len(each.kinds) for each in spaces)
+        others = sum(each.transitions.total() for each in spaces) - kinds
+        limit *= max(1, context.effort) / context.target.storage.trial_cost  # a lower effort leaves out states instead
+        self._share_of_kinds = limit / max(1, kinds)
+        self._share_of_others = (limit - kinds) / max(1, others)
+
+    def choose(self, scenarios: Iterable[Scenario]) -> list[Scenario]:
+        if self._share_of_others >= 1:
+            return list(scenarios)
+        return [scenario for scenario in scenarios if self._random.random() < self._share_for(scenario)]
+
+    def _share_for(self, scenario: Scenario) -> float:
+        return self._share_of_kinds if scenario.transition in self.first_of_each_kind else self._share_of_others
+
+
+def _replay(context: CheckContext, scenarios_by_state: Iterable[Sequence[Scenario]], *, is_detour: bool) -> None:
     """Check a new storage, and then make these transitions.
 
     A *detour* reaches a state by a sequence of calls other than the shortest one. It reveals side effects of those
@@ -56,11 +80,11 @@ def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenari
     """
     session = context.session
     Trial(session).check_final_state()
-    for scenarios in map(list, scenarios_by_state):
+    for scenarios in scenarios_by_state:
         if scenarios and not session.verify_prefix(scenarios[0]):
             # Either a call on the way is wrong, or the model allows several outcomes and the target chooses another.
             prefix = session.snapshots.after(scenarios[0].prefix).operations
-            if violation := shrink_calls(session, context.deadline, prefix):
+            if violation := shrink_calls(session, prefix):
                 raise violation
             context.stats[UNREACHED] += 0 if is_detour else len(scenarios)
             continue
@@ -68,7 +92,7 @@ def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenari
             try:
                 session.reuse.run(partial(_make_transition, session, scenario), may_reuse=is_detour)
             except Violation as violation:
-                raise shrink_scenario(session, context.deadline, scenario) or violation from None
+                raise shrink_scenario(session, scenario) or violation from None
             context.stats[DETOURS if is_detour else STEPS] += 1
 
 
@@ -87,6 +111,6 @@ def repeat_baseline(context: CheckContext) -> None:
     """
     with context.session as session:
         for scenario in context.exploration.scenarios:
-            if violation := shrink_scenario(session, context.deadline, scenario):
+            if violation := shrink_scenario(session, scenario):
                 raise violation
             context.stats[REPETITIONS] += 1

@@ -85,7 +85,7 @@ def _crash(storage: ServerStorage[Any]) -> _Failure:
 
 
 def _fail_at_each_request(context: CheckContext, scenario: Scenario, failure: _Failure) -> None:
-    for number in itertools.count():
+    for number in context.points(itertools.count()):
         if not _fail_at(context, scenario, failure, number):
             return
 

@@ -23,14 +23,14 @@ from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
 def without_faults(context: CheckContext, violation: Violation) -> Violation | None:
     """Return the shrunk violation if the same calls fail when they are simply made one after another."""
     operations = violation.operations
-    if not operations or violation.layout is not None or context.target.traits.must_finish_checks:
+    if not operations or violation.layout is not None or not context.target.traits.simplifies_findings:
         return None
     patience_s = max(_patience_s(operation.call) for operation in operations)
     with contextlib.suppress(Exception), context.session as session:  # on any error, keep the original violation
         # Search without waiting for the cleanup of cancelled tasks, and then confirm the result with it.
-        found = shrink_calls(session, context.deadline, _with_patience(operations, 0))
+        found = shrink_calls(session, _with_patience(operations, 0))
         if found and patience_s:
-            return shrink_calls(session, context.deadline, _with_patience(found.operations, patience_s))
+            return shrink_calls(session, _with_patience(found.operations, patience_s))
         return found
     return None
 
@@ -51,22 +51,26 @@ def _with_patience(operations: Sequence[Operation], patience_s: float) -> list[O
 
 def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violation | None:
     """Try to reproduce a violation of ``crowd`` with two calls in a fixed schedule, or with one killed call."""
+    model = context.target.model.large
     rounds = _split_into_rounds(violation.operations)
     errors = _errors_in(rounds[-1]) if rounds else []
     if len(rounds) == 1 and len(rounds[0]) > 1:
         for error in errors:
-            if not _can_happen_serially(context.target.model.large, error, rounds[0]):
+            if not _can_happen_serially(model, error, rounds[0]):
                 # This is most likely a race to create the storage.
                 other = next(operation for operation in rounds[0] if operation is not error)
                 return replace(violation, layout=FirstOpens(error, other))
-    if context.target.traits.must_finish_checks:
+    if not context.target.traits.simplifies_findings:
         return None
 
     with contextlib.suppress(Exception), context.session:  # on any error, keep the original violation
         try:
             prefix: Prefix = ()
             for operations in rounds:
-                prefix = _try_round(context, prefix, operations)
+                # An earlier round gives a shorter reproducer, but the bug is most likely in the last one.
+                if context.has_trials_left or operations is rounds[-1]:
+                    _try_round(context, prefix, operations)
+                prefix += tuple(_sequential_order(model, _state_after(context, prefix), operations))
         except Violation as found:
             results = [operation.result for operation in found.operations]
             if all(error.result in results for error in errors):  # otherwise this is a different bug
@@ -102,11 +106,11 @@ def _can_happen_serially(model: Model, error: Operation, first_round: Sequence[O
     return False
 
 
-def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Operation]) -> Prefix:
-    """Race each pair of calls of a round after the prefix. If all pass, return a prefix that includes the round."""
+def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Operation]) -> None:
+    """Race each pair of calls of a round after the prefix."""
     session = context.session
     model = context.target.model.large
-    state = first_by_repr(final_states(model, in_sequence(session.snapshots.after(prefix).operations)))
+    state = _state_after(context, prefix)
     for operation, rival in permutations(operations, 2):
         call = operation.call
         after, result = steps(model, state, call)[0]
@@ -118,7 +122,11 @@ def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Opera
             Kill().run_scenario(context, scenario)
         else:
             explore_race(context, scenario, [rival.call])
-    return (*prefix, *_sequential_order(model, state, operations))
+
+
+def _state_after(context: CheckContext, prefix: Prefix) -> object:
+    history = in_sequence(context.session.snapshots.after(prefix).operations)
+    return first_by_repr(final_states(context.target.model.large, history))
 
 
 def _sequential_order(model: Model, state: object, operations: Sequence[Operation]) -> list[Call]:

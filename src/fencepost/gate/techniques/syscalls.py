@@ -85,7 +85,7 @@ def _inject_at_random(context: CheckContext, scenarios: Sequence[Scenario], limi
             trace = caller.run_trial(index, injection=None)
             possible += [(index, injection) for injection in possible_injections(trace, context.session.directory)]
         chosen = context.random.sample(possible, min(len(possible), math.ceil(limit * context.effort)))
-        for index, injection in context.tracked(chosen, "fault"):
+        for index, injection in chosen:
             trace = caller.run_trial(index, injection)
             if error_was_injected(trace) or caller.was_killed:
                 context.count_fault(scenarios[index].call, FAILED_SYSCALLS)

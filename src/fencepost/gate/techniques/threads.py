@@ -72,7 +72,7 @@ def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Seq
         if round_number % 2 == 1 and moments:
             rival_pause = context.random.choice(moments)
         rivals = draw_rivals(context.random, context.target.model, scenario)
-        for moment in moments:
+        for moment in context.points(moments):
             operations = run_and_shrink(partial(_race, context.session, scenario, moment), rival_pause, rivals)
             context.count_fault(scenario.call, RIVAL_CALLS, len(operations))
 

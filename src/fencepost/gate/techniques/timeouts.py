@@ -56,7 +56,7 @@ def check_timeouts(context: CheckContext) -> None:
 
 def _check_scenarios(context: CheckContext) -> None:
     scenarios = [each for each in context.exploration.short_scenarios if _must_wait(context.target, each)]
-    for number, scenario in enumerate(context.tracked(scenarios, "scenario")):
+    for number, scenario in enumerate(scenarios):
         if context.reaches(scenario):
             opening = _statements_of_open(context, scenario)
             if number == 0:  # they are the same in all scenarios

@@ -9,12 +9,12 @@ from fencepost.gate.engine.session import Session
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.random_programs import run_random_programs
+from fencepost.gate.techniques.random_programs import MAX_PROGRAMS, run_random_programs
 from fencepost.gate.techniques.version_process import VersionHandles
 from fencepost.gate.violations.violation import AcrossVersions, Violation
 
-SOLO_EFFORT = 0.1
-"""The share of the effort with which each version is first tried alone.
+SOLO_PROGRAMS = 10
+"""The number of programs with which each version is first tried alone.
 
 If a version fails alone, a failure of the pair would say nothing about their compatibility.
 """
@@ -36,19 +36,19 @@ class Versions(Technique):
         new = context.target.options.versions[number]
         for version in (old, new):
             try:
-                _run_pair(context, (version, version), context.effort * SOLO_EFFORT)
+                _run_pair(context, (version, version), SOLO_PROGRAMS)
             except Violation as violation:
                 context.stats.clear()  # the pair has not been tried
                 diagnostic = diagnose(violation, context.target)
                 name = f"version {version!r}" if version else "the installed version"
                 problem = diagnostic.difference or diagnostic.message
                 raise ConfigError(f"{name} fails by itself: {problem}; fix it, or remove it from VERSIONS") from None
-        _run_pair(context, (old, new), context.effort)
+        _run_pair(context, (old, new), MAX_PROGRAMS)
 
 
-def _run_pair(context: CheckContext, versions: tuple[str, str], effort: float) -> None:
+def _run_pair(context: CheckContext, versions: tuple[str, str], programs: int) -> None:
     target = context.target
     with VersionHandles(target, context.scratch / STORAGE_DIRECTORY, versions, context.settings.database) as handles:
         session = Session(target, context.scratch, context.activity, handles=handles, layout=AcrossVersions(versions))
         context.current_session = session
-        run_random_programs(context, session, effort)
+        run_random_programs(context, session, programs)

@@ -3,7 +3,6 @@
 A *contract* is a list of written requirements, its *clauses*. A violation can name the clauses that it breaks.
 """
 
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
@@ -119,7 +118,6 @@ class Violation(Exception):
     """Whether this is a failure even if all its clauses are only recommendations."""
     framework: str | None = None
     """The name of the framework within which the cause lies wholly. Such a violation is a warning."""
-    raised_at: float = field(default_factory=time.monotonic)
 
     def __reduce__(self) -> tuple[object, ...]:
         # An exception is pickled by its ``args``, which lack the keyword arguments, so add all attributes.

@@ -65,6 +65,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     kind = ServerKind.POSTGRES
     drivers = ("postgres",)
+    trial_cost = 4
 
     def __init__(self, instruments: Instruments, resources: Resources, url: ServerURL | None) -> None:
         self._instruments = instruments

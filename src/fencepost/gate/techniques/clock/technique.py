@@ -66,7 +66,7 @@ def _try_changes(context: CheckContext, runs: Runs) -> None:
     else:
         return
     comparison = Comparison(context, runs)
-    for case, plan in context.tracked(_trials(context, cases), "clock change"):
+    for case, plan in _trials(context, cases):
         deviation = comparison.deviation(case, plan)
         context.stats[CHANGES] += 1
         if deviation and (violation := _confirmed(Comparison(context, runs), case, plan, deviation)):

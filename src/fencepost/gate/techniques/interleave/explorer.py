@@ -1,16 +1,16 @@
-"""Explores the schedules of many races in turns, so that each has had its share when the time runs out."""
+"""Explores the schedules of races, each to a given depth. A race can be taken up again later, to go deeper."""
 
 import contextlib
-from collections import deque
-from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice, product
 
-from fencepost.base.errors import ConfigError, DeadlineExceeded
+from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.trial import failpoints_of
-from fencepost.gate.explored import ExploredRace
+from fencepost.gate.explored import ExploredRace, Workload
 from fencepost.gate.techniques.interleave.findings import confirm_and_shrink, is_beyond_the_model, new_independence
 from fencepost.gate.techniques.interleave.races import Race, digest
 from fencepost.gate.techniques.interleave.removed_locks import steps_before_removal
@@ -24,11 +24,12 @@ from fencepost.gate.techniques.interleave.trials import (
 )
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Step
 from fencepost.schedules.footprints import Footprint, Space, conflict
+from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import Chooser, Run, sampled
 
-SCHEDULES_PER_TURN = 8  # enough for most pairs, and most bugs show in the second schedule
+STEPS_PER_SCHEDULE = 25  # typical for two transactions
 MAX_SAMPLED_SCHEDULES = 24
 SWITCHES_PER_SAMPLE = 3  # on average
 
@@ -39,19 +40,37 @@ class Limits:
 
     schedules: int
     preemptions: int | None = None
+    reduced: int | None = None
+    """How many of the schedules partial-order reduction may take to complete the race. By default, half of them."""
     plan: Callable[[Run], Iterator[Execution]] | None = None
     """Runs a few chosen schedules in place of a search."""
 
 
-class Explorer:
-    """Runs races in threads or, once that has proved to be misleading, in processes.
+@dataclass
+class _Progress:
+    """What is kept of a race from one search to the next, so that no schedule has to run twice."""
 
-    Its methods raise ``Violation`` for a confirmed finding. They raise ``ThreadsDiffer`` once, when they switch to
-    processes: what threads have shown is then void, and the caller must start over.
+    trials: Trials
+    explored: ExploredRace
+    independence: Independence = field(default_factory=new_independence)
+    recall: Recall = field(default_factory=Recall)
+
+    def start_over(self) -> None:
+        self.independence = new_independence()
+        self.recall = Recall()
+        self.explored.preemption_bound = None
+
+
+class Explorer:
+    """Runs races in threads or in processes.
+
+    Its methods raise ``Violation`` for a confirmed finding. With threads, they can also raise ``ThreadsDiffer``: what
+    the explorer has shown is then void, and the caller must start over with processes.
     """
 
-    def __init__(self, context: CheckContext) -> None:
-        self.schedules = 0
+    def __init__(self, context: CheckContext, *, needs_processes: bool) -> None:
+        self.spent = 0.0
+        """How many schedules have run. A long one counts as several."""
         self.overtaken: set[str] = set()
         """The digests of the scenarios whose call is not one atomic step to other actors."""
         self.divisible: set[str] = set()
@@ -60,102 +79,106 @@ class Explorer:
         """Those of the scenarios whose call deletes a file that it has locked."""
         self._context = context
         self._session = context.session
-        self._needs_processes = not context.may_use_threads
+        self._needs_processes = needs_processes
+        self._unfinished: list[_Progress] = []
         self._had_new_handles: set[Hashable] = set()
         self._surveyed: set[str] = set()
 
-    def explore(self, races: Iterable[Race], limits: Limits) -> None:
-        """Give each race a turn, in order. Then let those that have schedules left take turns."""
-        unfinished: deque[Generator[None]] = deque()
-
-        def take_turn() -> None:
-            if len(list(islice(unfinished[-1], SCHEDULES_PER_TURN))) < SCHEDULES_PER_TURN:
-                unfinished.pop()
-
-        try:
-            for race in races:
-                unfinished.append(self._turns(race, limits))
-                take_turn()
-            while unfinished:
-                unfinished.rotate(-1)
-                take_turn()
-        except ThreadsDiffer:
-            self._needs_processes = True
-            raise
-        finally:
-            for turns in unfinished:
-                turns.close()
-
-    def _turns(self, race: Race, limits: Limits) -> Generator[None]:
-        """Explore one race, and yield after each schedule."""
+    def explore(self, race: Race, limits: Limits) -> None:
+        """Explore a new race."""
         trials = Trials(self._session, race, self._hosting_for(race), self._context.pass_over)
-        explored = ExploredRace(workload=race.workload, scenario=digest(race.scenario))
-        if trials.hosting is Hosting.REUSED_HANDLES:
+        self._advance(_Progress(trials, ExploredRace(workload=race.workload, scenario=digest(race.scenario))), limits)
+
+    def deepen(self, limits: Limits, until: float) -> None:
+        """Go on with the races that have schedules left, until the explorer has spent this many in all.
+
+        The workloads take turns, so that a budget for a few races is not spent on one pair of operations.
+        """
+        by_workload: dict[Workload, list[_Progress]] = {}
+        for progress in self._unfinished:
+            by_workload.setdefault(progress.explored.workload, []).append(progress)
+        self._unfinished = []
+        for progress in round_robin(by_workload.values()):
+            if self.spent < until:
+                self._advance(progress, limits)
+            else:
+                self._unfinished.append(progress)
+
+    def _advance(self, progress: _Progress, limits: Limits) -> None:
+        if progress.trials.hosting is Hosting.REUSED_HANDLES:
             try:
-                return (yield from self._search(trials, limits, explored))
+                self._search(progress, limits)
             except (ThreadsDiffer, ConfigError):
                 raise
             except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
-                trials = replace(trials, hosting=Hosting.THREADS)
+                progress.trials = replace(progress.trials, hosting=Hosting.THREADS)
+                progress.start_over()
                 self._session.reuse.forbid()
+            else:
+                return
         try:
-            yield from self._search_or_sample(trials, limits, explored)
+            self._search_or_sample(progress, limits)
         except ScheduleFailed as failure:
-            if not is_beyond_the_model(self._session, race):
-                raise confirm_and_shrink(trials, failure) from None
+            if not is_beyond_the_model(self._session, failure.race):
+                raise confirm_and_shrink(progress.trials, failure) from None
             coverage = self._context.coverage
-            coverage.explored = [other for other in coverage.explored if other is not explored]
+            coverage.explored = [other for other in coverage.explored if other is not progress.explored]
         except Inconclusive as reason:
             self._context.coverage.gap = str(reason)
 
-    def _search_or_sample(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Iterator[None]:
+    def _search_or_sample(self, progress: _Progress, limits: Limits) -> None:
         with contextlib.suppress(Diverged):
-            return (yield from self._search(trials, limits, explored))
-        explored.preemption_bound = None
+            self._search(progress, limits)
+            return
         steps = SWITCHES_PER_SAMPLE  # a guess, until an execution has shown how many there are
         for _ in range(min(limits.schedules, MAX_SAMPLED_SCHEDULES)):
             switch_probability = SWITCHES_PER_SAMPLE / (steps + SWITCHES_PER_SAMPLE)  # below 1, even with few steps
-            execution = self._run(trials, explored, sampled(self._context.random, switch_probability))
+            execution = self._run(progress.trials, progress.explored, sampled(self._context.random, switch_probability))
             steps = len(execution.steps)
-            yield
 
-    def _search(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Generator[None]:
+    def _search(self, progress: _Progress, limits: Limits) -> None:
         """Search, and start over once if the actors do not repeat themselves: a first call may fill a cache."""
         with contextlib.suppress(Diverged):
-            return (yield from self._search_once(trials, limits, explored))
-        yield from self._search_once(trials, limits, explored)
+            self._search_once(progress, limits)
+            return
+        progress.start_over()
+        self._search_once(progress, limits)
 
-    def _search_once(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Generator[None]:
-        recall = Recall()
+    def _search_once(self, progress: _Progress, limits: Limits) -> None:
+        explored = progress.explored
 
         def run(choose: Chooser) -> Execution:
-            if known := recall.find(choose):
-                self.schedules += 1  # the budgets limit how much is explored, whatever that costs
+            if known := progress.recall.find(choose):
                 return known
-            execution = self._run(trials, explored, choose)
-            recall.add(execution)
+            execution = self._run(progress.trials, explored, choose)
+            progress.recall.add(execution)
             return execution
 
         if limits.plan:
-            for _ in islice(limits.plan(run), limits.schedules):
-                yield
+            _run_all(islice(limits.plan(run), limits.schedules))
             return
-        search = Search(run, new_independence(), budget=limits.schedules, max_preemptions=limits.preemptions)
-        try:
-            for _ in search:
-                yield
-        finally:
-            explored.is_complete = search.coverage.complete
-            explored.preemption_bound = search.coverage.preemption_bound
+        revision = progress.independence.revision
+        search = Search(
+            run,
+            progress.independence,
+            budget=limits.schedules,
+            max_preemptions=limits.preemptions,
+            reduction_budget=limits.reduced,
+        )
+        _run_all(search)
+        explored.is_complete = search.coverage.complete
+        # A search that gives more of its budget to the reduction may not get as far as the bound of an earlier one.
+        earlier = explored.preemption_bound if progress.independence.revision == revision else None
+        bounds = [bound for bound in (earlier, search.coverage.preemption_bound) if bound is not None]
+        explored.preemption_bound = None if explored.is_complete else max(bounds, default=None)
+        if not explored.is_complete:
+            self._unfinished.append(progress)
 
     def _run(self, trials: Trials, explored: ExploredRace, choose: Chooser) -> Execution:
         """Run one schedule, and count it if the call of the scenario could be paused at all."""
         context = self._context
-        if context.deadline.has_expired:
-            raise DeadlineExceeded
-        context.coverage.position = f"schedule {explored.schedules + 1} of {_describe(trials.race)}"
         execution = trials.run(choose)
-        self.schedules += 1
+        self.spent += max(1, len(execution.steps) / STEPS_PER_SCHEDULE)
         if explored.scenario not in self.overtaken and _is_overtaken(execution):
             self.overtaken.add(explored.scenario)
         if not explored.schedules and _is_divisible(execution):
@@ -185,6 +208,12 @@ class Explorer:
             self._surveyed.add(digest(race.scenario))
             reuse.survey(scenario, partial(failpoints_of, self._session, scenario))
         return Hosting.REUSED_HANDLES if reuse.is_allowed else Hosting.THREADS
+
+
+def _run_all(executions: Iterable[Execution]) -> None:
+    """Each execution is checked as it runs, so nothing is left to do with it."""
+    for _ in executions:
+        pass
 
 
 def _is_overtaken(execution: Execution) -> bool:
@@ -222,7 +251,3 @@ def _is_divisible(execution: Execution) -> bool:
 def _use_other_data(one: Footprint, other: Footprint) -> bool:
     regions = ([access.region for access in footprint if access.space is Space.DATA] for footprint in (one, other))
     return any(not first.overlaps(second) for first, second in product(*regions))
-
-
-def _describe(race: Race) -> str:
-    return " against ".join(" then ".join(f"{call.function}()" for call in calls) for calls in race.actors)

@@ -61,8 +61,8 @@ def confirm_and_shrink(trials: Trials, failure: ScheduleFailed) -> Violation:
     confirmed = _in_processes(trials, failure)
     if confirmed is None:
         raise ThreadsDiffer
-    # Shrink while the violation is being handled. If that fails or runs out of time, the runner then finds the
-    # violation in the context of the new exception, and still reports it.
+    # Shrink while the violation is being handled. If that fails, the runner then finds the violation in
+    # the context of the new exception, and still reports it.
     try:
         raise confirmed
     except Violation:

@@ -32,8 +32,7 @@ def race_tasks(context: CheckContext, scenarios: Sequence[Scenario]) -> None:
         return
     races = _TaskRaces(context)
     for round_number in range(ROUNDS):
-        context.coverage.stage = f"round {round_number + 1} of {ROUNDS} with two tasks"
-        for scenario in context.tracked(coroutines, "scenario"):
+        for scenario in coroutines:
             races.run(scenario, may_reuse=round_number > 0)
         context.session.clients.close()  # a connection that tasks have shared is no longer traced, so replace it
 

@@ -2,11 +2,15 @@
 
 Some sequential order of all calls must explain their results and the final state. Any call may also fail with a lock
 error.
+
+A check searches broadly first, as in the iterative context bounding of CHESS (see ``schedules.bounding``): most races
+need only one preemption, and what is hard to guess is the state and the calls. So every chosen race of two actors gets
+all its schedules with one preemption before the search goes deeper into any.
 """
 
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import chain, islice, tee
+from itertools import chain, islice
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
@@ -25,24 +29,26 @@ from fencepost.model.explore import Scenario
 
 # These hold at an effort of 1.
 MAX_SCENARIOS = 12
-SCHEDULES_PER_PAIR = 240
+SCHEDULES_PER_RACE = 240
+SCHEDULES_WITH_TWO_PREEMPTIONS = 120
 SCHEDULES_PER_SEQUENCE = 60
-SCHEDULES_PER_TRIPLE = 120
 # Once a stage has taken this many, it begins no further race.
-SCHEDULES_OF_ALL_PAIRS = 400
-SCHEDULES_OF_ALL_SEQUENCES = 200
-SCHEDULES_OF_ALL_TRIPLES = 60
+SCHEDULES_OF_PAIRS = 200
+SCHEDULES_OF_SEQUENCES = 100
+SCHEDULES_IN_DEPTH = 200
+SCHEDULES_OF_TRIPLES = 40
 
-MIN_SCHEDULES = 24  # of a race, at any effort
-PREEMPTIONS_OF_TRIPLES = 2
+MIN_SCHEDULES = 24  # of a race or a stage, at any effort
 TRIPLES_WITH_REMOVED_LOCK = 3
+# Partial-order reduction completes a small race in fewer schedules than even a low bound takes, so it gets a try first.
+REDUCED_AT_FIRST = 12
+REDUCED_IN_DEPTH = 30
 
 
 class Interleave(ScenarioTechnique):
     name = "interleave"
     summary = "Runs two or three calls concurrently, in every order of their storage accesses that can matter."
-    # On an exercise, a check can take half of the usual limit even on an idle machine.
-    profile = Profile(races_in_threads=True, limit_factor=4)
+    profile = Profile(races_in_threads=True)
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -63,19 +69,19 @@ def explore_race(context: CheckContext, scenario: Scenario, rivals: Sequence[Cal
     limits = Limits(budget(context, SCHEDULES_PER_SEQUENCE))
     explored = list(context.coverage.explored)
     try:
-        _with_explorer(context, lambda explorer: explorer.explore([race], limits))
+        _with_explorer(context, lambda explorer: explorer.explore(race, limits))
     finally:
         context.coverage.explored = explored  # the call may have a fault of its own, so this is no race of the table
 
 
 def _with_explorer(context: CheckContext, explore: Callable[[Explorer], None]) -> None:
     """Explore with threads, and start over with processes if threads turn out to behave differently."""
-    explorer = Explorer(context)
-    with contextlib.suppress(ThreadsDiffer):
-        explore(explorer)
-        return
-    context.coverage.explored = []
-    explore(explorer)
+    if context.may_use_threads:
+        with contextlib.suppress(ThreadsDiffer):
+            explore(Explorer(context, needs_processes=False))
+            return
+        context.coverage.explored = []
+    explore(Explorer(context, needs_processes=True))
 
 
 def budget(context: CheckContext, schedules: int) -> int:
@@ -89,78 +95,83 @@ class _Stages:
         self._context = context
         self._scenarios = context.choose_scenarios(MAX_SCENARIOS)
         self._races: dict[str, Races | None] = {}  # by digest; None if the scenario cannot be set up
+        schedules = budget(context, SCHEDULES_PER_RACE)
+        # A low effort chooses fewer races, but does not give up this bound.
+        self._one_preemption = Limits(max(schedules, SCHEDULES_PER_RACE), preemptions=1, reduced=REDUCED_AT_FIRST)
+        self._two_preemptions = Limits(
+            budget(context, SCHEDULES_WITH_TWO_PREEMPTIONS), preemptions=2, reduced=REDUCED_IN_DEPTH
+        )
+        self._any_preemptions = Limits(schedules)
 
     def run(self, explorer: Explorer) -> None:
         self._explore_pairs(explorer)
-        self._explore_removed_locks(explorer)
         race_tasks(self._context, [races.scenario for races in self._prepared])
         if not self._context.target.defines(WAIT):  # that function ages stored data, but not what a call has read
             self._explore_expiries(explorer)
         self._explore_sequences(explorer)
+        self._explore_removed_locks(explorer)
+        self._explore_in_depth(explorer)
         self._explore_triples(explorer)
 
     def _explore_pairs(self, explorer: Explorer) -> None:
-        """Race each outcome with each operation in any case, and then other scenarios and arguments within a budget."""
-        context = self._context
-        context.coverage.stage = "pairs of calls"
-        end = explorer.schedules + budget(context, SCHEDULES_OF_ALL_PAIRS)
-        schedules = budget(context, SCHEDULES_PER_PAIR)
-        first_of_each = {(each.outcome, each.changes_state): each for each in reversed(self._scenarios)}
-        essential = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
+        """Race each outcome with each operation, and each scenario with its best rival. Other pairs have a budget."""
+        end = self._end_of_stage(explorer, SCHEDULES_OF_PAIRS)
+        explored = []
+        for race in self._essential_pairs():
+            if race not in explored:
+                explored.append(race)
+                explorer.explore(race, self._one_preemption)
+        conflicting = round_robin(races.pairs(commute=False) for races in self._prepared)
+        commuting = round_robin(races.pairs(commute=True) for races in self._prepared)
+        others = (race for race in chain(conflicting, commuting) if race not in explored)
+        _explore_until(explorer, end, others, self._one_preemption)
 
-        def first_pairs(*, both_write: bool) -> Iterator[Race]:
-            return round_robin(races.first_pairs(both_write=both_write) for races in self._set_up(essential))
-
-        if context.part == SHORT:  # the checks of the operations have these pairs, too
-            first = round_robin(races.pairs()[:1] for races in self._set_up(essential))
-        else:
-            first = chain(first_pairs(both_write=True), first_pairs(both_write=False))
-        first, done = tee(first)
-        explorer.explore(first, Limits(schedules))
-
-        explored = list(done)
-        others = round_robin(races.pairs() for races in self._set_up(self._scenarios))
-        _explore_until(explorer, end, (race for race in others if race not in explored), Limits(schedules))
-
-    def _explore_removed_locks(self, explorer: Explorer) -> None:
-        self._context.coverage.stage = "lock files that are deleted"
-        triples = round_robin(
-            races.triples() for races in self._prepared if digest(races.scenario) in explorer.removes_lock
-        )
-        limits = Limits(SCHEDULES_PER_SEQUENCE, plan=around_removal)
-        explorer.explore(islice(triples, TRIPLES_WITH_REMOVED_LOCK), limits)
+    def _essential_pairs(self) -> Iterator[Race]:
+        if self._context.part != SHORT:  # the checks of the operations have these pairs
+            first_of_each = {(each.outcome, each.changes_state): each for each in reversed(self._scenarios)}
+            scenarios = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
+            for both_write in (True, False):
+                yield from round_robin(races.first_pairs(both_write=both_write) for races in self._set_up(scenarios))
+        for races in self._set_up(self._scenarios):
+            yield from (races.pairs(commute=False) or races.pairs(commute=True))[:1]
 
     def _explore_expiries(self, explorer: Explorer) -> None:
-        self._context.coverage.stage = "expiring leases"
         races = round_robin(races.expiries() for races in self._prepared)
-        self._explore_some(explorer, races, SCHEDULES_PER_SEQUENCE, SCHEDULES_OF_ALL_SEQUENCES)
+        _explore_until(explorer, self._end_of_stage(explorer, SCHEDULES_OF_SEQUENCES), races, self._one_preemption)
 
     def _explore_sequences(self, explorer: Explorer) -> None:
         """An atomic call just falls between two calls of a sequence, which is like a pair in another scenario."""
-        self._context.coverage.stage = "sequences of calls"
         early_returns = chain.from_iterable(races.early_returns() for races in self._overtaken(explorer))
-        explorer.explore(islice(early_returns, 1), Limits(budget(self._context, SCHEDULES_PER_SEQUENCE)))
         overtaken = round_robin(races.sequences() for races in self._overtaken(explorer))
         others = explorer.divisible - explorer.overtaken
         divisible = round_robin(races.sequences() for races in self._prepared if digest(races.scenario) in others)
-        races = chain(overtaken, divisible)
-        self._explore_some(explorer, races, SCHEDULES_PER_SEQUENCE, SCHEDULES_OF_ALL_SEQUENCES)
+        races = chain(islice(early_returns, 1), overtaken, divisible)
+        _explore_until(explorer, self._end_of_stage(explorer, SCHEDULES_OF_SEQUENCES), races, self._one_preemption)
+
+    def _explore_removed_locks(self, explorer: Explorer) -> None:
+        triples = round_robin(
+            races.triples() for races in self._prepared if digest(races.scenario) in explorer.removes_lock
+        )
+        for race in islice(triples, TRIPLES_WITH_REMOVED_LOCK):
+            explorer.explore(race, Limits(SCHEDULES_PER_SEQUENCE, plan=around_removal))
+
+    def _explore_in_depth(self, explorer: Explorer) -> None:
+        end = self._end_of_stage(explorer, SCHEDULES_IN_DEPTH)
+        explorer.deepen(self._two_preemptions, until=end)
+        explorer.deepen(self._any_preemptions, until=end)
 
     def _explore_triples(self, explorer: Explorer) -> None:
         """Race three calls in the scenarios whose call is not atomic, and in one whose call writes in any case."""
-        self._context.coverage.stage = "three actors"
         writers = [races for races in self._prepared if races.scenario.changes_state]
         writers.sort(key=lambda races: races.scenario.result is None)  # prefer a claim that gets a job
         first = list(islice(chain.from_iterable(races.triples() for races in writers), 1))
         others = round_robin(races.triples() for races in self._overtaken(explorer))
         races = chain(first, (race for race in others if race not in first))
-        self._explore_some(explorer, races, SCHEDULES_PER_TRIPLE, SCHEDULES_OF_ALL_TRIPLES, PREEMPTIONS_OF_TRIPLES)
+        limits = Limits(self._two_preemptions.schedules, preemptions=2)
+        _explore_until(explorer, self._end_of_stage(explorer, SCHEDULES_OF_TRIPLES), races, limits)
 
-    def _explore_some(
-        self, explorer: Explorer, races: Iterator[Race], each: int, total: int, preemptions: int | None = None
-    ) -> None:
-        end = explorer.schedules + budget(self._context, total)
-        _explore_until(explorer, end, races, Limits(budget(self._context, each), preemptions))
+    def _end_of_stage(self, explorer: Explorer, schedules: int) -> float:
+        return explorer.spent + max(MIN_SCHEDULES, self._context.budget(schedules))
 
     def _set_up(self, scenarios: Iterable[Scenario]) -> Iterator[Races]:
         """Set up each scenario only when it is needed, so that the first one is raced before that of the others."""
@@ -183,7 +194,7 @@ class _Stages:
         return [races for races in self._prepared if digest(races.scenario) in explorer.overtaken]
 
 
-def _explore_until(explorer: Explorer, end: int, races: Iterator[Race], limits: Limits) -> None:
-    """Explore one race after the other, until the explorer has run ``end`` schedules."""
-    while explorer.schedules < end and (race := next(races, None)):
-        explorer.explore([race], limits)
+def _explore_until(explorer: Explorer, end: float, races: Iterator[Race], limits: Limits) -> None:
+    """Explore one race after the other, until the explorer has spent ``end`` schedules."""
+    while explorer.spent < end and (race := next(races, None)):
+        explorer.explore(race, limits)

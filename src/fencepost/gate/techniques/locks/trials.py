@@ -84,6 +84,6 @@ def scenarios(context: CheckContext, candidates: Sequence[ItemT]) -> Iterator[It
     others = candidates[MIN_SCENARIOS:]
     count = min(len(others), round((MAX_SCENARIOS - MIN_SCENARIOS) * context.effort))
     context.stats[TOTAL] += len(candidates)
-    for scenario in context.tracked([*candidates[:MIN_SCENARIOS], *context.random.sample(others, count)], "scenario"):
+    for scenario in [*candidates[:MIN_SCENARIOS], *context.random.sample(others, count)]:
         context.stats[SCENARIOS] += 1
         yield scenario
