@@ -9,7 +9,7 @@ all its schedules with one preemption before the search goes deeper into any.
 """
 
 import contextlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 
 from fencepost.gate.engine.context import CheckContext
@@ -114,7 +114,7 @@ class _Stages:
         self._explore_triples(explorer)
 
     def _explore_pairs(self, explorer: Explorer) -> None:
-        """Race each outcome with each operation, and each scenario with its best rival. Other pairs have a budget."""
+        """Race the essential pairs in any case, and then the others within a budget."""
         end = self._end_of_stage(explorer, SCHEDULES_OF_PAIRS)
         explored = []
         for race in self._essential_pairs():
@@ -127,13 +127,21 @@ class _Stages:
         _explore_until(explorer, end, others, self._one_preemption)
 
     def _essential_pairs(self) -> Iterator[Race]:
+        """Yield each outcome with each operation, each behavior with all its conflicts, and each scenario once."""
         if self._context.part != SHORT:  # the checks of the operations have these pairs
-            first_of_each = {(each.outcome, each.changes_state): each for each in reversed(self._scenarios)}
-            scenarios = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
             for both_write in (True, False):
-                yield from round_robin(races.first_pairs(both_write=both_write) for races in self._set_up(scenarios))
+                outcomes = self._first_of_each(lambda scenario: scenario.outcome)
+                yield from round_robin(races.first_pairs(both_write=both_write) for races in outcomes)
+            behaviors = self._first_of_each(self._context.exploration.behavior_of)
+            yield from round_robin(races.pairs(commute=False) for races in behaviors)
         for races in self._set_up(self._scenarios):
             yield from (races.pairs(commute=False) or races.pairs(commute=True))[:1]
+
+    def _first_of_each(self, key: Callable[[Scenario], Hashable]) -> Iterator[Races]:
+        first: dict[Hashable, Scenario] = {}
+        for scenario in self._scenarios:
+            first.setdefault((key(scenario), scenario.changes_state), scenario)
+        return self._set_up(first.values())
 
     def _explore_expiries(self, explorer: Explorer) -> None:
         races = round_robin(races.expiries() for races in self._prepared)
