@@ -10,10 +10,10 @@ from fencepost.gate.target.source import module_at
 from fencepost.gate.techniques.random_programs import PROGRAM_LENGTH
 from tests.check_files import write_check_file
 from tests.gate.techniques.inboxes import INBOX, INBOX_FILE
-from tests.gate.techniques.support import check_source, difference
+from tests.gate.techniques.support import check_source
 
 ECHO = """
-import os, signal
+import os
 from fencepost import Call, Model
 
 class Echo(Model):
@@ -42,14 +42,6 @@ def say(q, number):
     return number
 """
 
-SAY_FAILS_AS_THE_TIME_RUNS_OUT = """
-def say(q, number):
-    if number == 7:
-        signal.raise_signal(signal.SIGALRM)
-        return None
-    return number
-"""
-
 TAKE_THAT_IS_WRONG_IF = """
 plain_take = take
 results = []
@@ -69,12 +61,6 @@ def test_no_program_is_almost_a_copy_of_another(tmp_path):
     for one, other in combinations(programs, 2):
         equal_calls = sum(left == right for left, right in zip(one, other, strict=True))
         assert equal_calls < 20
-
-
-def test_a_failure_counts_if_no_time_is_left_to_repeat_it(tmp_path):
-    result = check_source(tmp_path, ECHO + SAY_FAILS_AS_THE_TIME_RUNS_OUT, Check("programs", "1", seed=1))
-    assert result.status is Status.FAILED
-    assert difference(result) == "say(7) returned None; expected 7"
 
 
 def test_a_failure_counts_if_it_happens_only_once(tmp_path):

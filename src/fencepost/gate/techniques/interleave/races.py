@@ -117,10 +117,13 @@ class Races:
         self._model = model
         self._random = random
 
-    def pairs(self, *, commute: bool) -> list[Race]:
-        """Return the pairs whose calls commute in the model, or those that do not. Two writers come first."""
-        rivals = sorted(self._rivals, key=lambda rival: not rival.both_write)
-        return [self._race([rival.call]) for rival in rivals if rival.commutes == commute]
+    def pairs(self) -> list[Race]:
+        """Return all pairs: those of two writers, and then the others."""
+        return [self._race([rival.call]) for rival in sorted(self._rivals, key=lambda rival: not rival.both_write)]
+
+    def conflicts(self) -> list[Race]:
+        """Return the pairs whose calls do not commute in the model."""
+        return [self._race([rival.call]) for rival in self._rivals if not rival.commutes]
 
     def first_pairs(self, *, both_write: bool) -> list[Race]:
         """Return the best pair with each operation, if it is of this sort."""

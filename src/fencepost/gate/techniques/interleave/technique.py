@@ -116,15 +116,12 @@ class _Stages:
     def _explore_pairs(self, explorer: Explorer) -> None:
         """Race the essential pairs in any case, and then the others within a budget."""
         end = self._end_of_stage(explorer, SCHEDULES_OF_PAIRS)
-        explored = []
-        for race in self._essential_pairs():
-            if race not in explored:
-                explored.append(race)
-                explorer.explore(race, self._one_preemption)
-        conflicting = round_robin(races.pairs(commute=False) for races in self._prepared)
-        commuting = round_robin(races.pairs(commute=True) for races in self._prepared)
-        others = (race for race in chain(conflicting, commuting) if race not in explored)
-        _explore_until(explorer, end, others, self._one_preemption)
+        explored: list[Race] = []
+        for race in _new(self._essential_pairs(), explored):
+            explorer.explore(race, self._one_preemption)
+        conflicts = round_robin(races.conflicts() for races in self._prepared)
+        pairs = round_robin(races.pairs() for races in self._prepared)
+        _explore_until(explorer, end, _new(chain(conflicts, pairs), explored), self._one_preemption)
 
     def _essential_pairs(self) -> Iterator[Race]:
         """Yield each outcome with each operation, each behavior with all its conflicts, and each scenario once."""
@@ -133,9 +130,9 @@ class _Stages:
                 outcomes = self._first_of_each(lambda scenario: scenario.outcome)
                 yield from round_robin(races.first_pairs(both_write=both_write) for races in outcomes)
             behaviors = self._first_of_each(self._context.exploration.behavior_of)
-            yield from round_robin(races.pairs(commute=False) for races in behaviors)
+            yield from round_robin(races.conflicts() for races in behaviors)
         for races in self._set_up(self._scenarios):
-            yield from (races.pairs(commute=False) or races.pairs(commute=True))[:1]
+            yield from races.pairs()[:1]
 
     def _first_of_each(self, key: Callable[[Scenario], Hashable]) -> Iterator[Races]:
         first: dict[Hashable, Scenario] = {}
@@ -200,6 +197,14 @@ class _Stages:
 
     def _overtaken(self, explorer: Explorer) -> list[Races]:
         return [races for races in self._prepared if digest(races.scenario) in explorer.overtaken]
+
+
+def _new(races: Iterable[Race], seen: list[Race]) -> Iterator[Race]:
+    """Yield the races that are not in ``seen``, and add them to it."""
+    for race in races:
+        if race not in seen:
+            seen.append(race)
+            yield race
 
 
 def _explore_until(explorer: Explorer, end: float, races: Iterator[Race], limits: Limits) -> None:
