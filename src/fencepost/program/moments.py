@@ -4,9 +4,11 @@ A *moment* is the return of a function that is written in C. That is where Pytho
 thread may have taken over, and a profiler can observe it without changing the code under test.
 """
 
+import gc
 import itertools
 import sqlite3
 import sys
+import threading
 import types
 from collections.abc import Awaitable, Callable
 from types import FrameType
@@ -53,6 +55,11 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
     """
     reached = False
     uses_python_driver = "psycopg" in sys.modules or "pg8000" in sys.modules
+    this_thread = threading.local()
+
+    def note_collection(phase: str, _info: object) -> None:
+        # Finalizers run at other points in each trial, so their moments would shift the numbers of all later ones.
+        this_thread.is_collecting = phase == "start"
 
     def profiler(frame: FrameType, event: str, argument: object) -> None:
         nonlocal reached
@@ -62,16 +69,19 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
             function = PYTHON_DRIVER_WAITS[frame.f_code.co_qualname]
         else:
             return
-        if moment(frame, function):
+        if not this_thread.is_collecting and moment(frame, function):
             sys.setprofile(None)
             reached = True
             action()
 
+    this_thread.is_collecting = False
+    gc.callbacks.append(note_collection)
     sys.setprofile(profiler)
     try:
         call()
     finally:
         sys.setprofile(None)
+        gc.callbacks.remove(note_collection)
     return reached
 
 
