@@ -34,7 +34,8 @@ SCHEDULES_WITH_TWO_PREEMPTIONS = 120
 SCHEDULES_PER_SEQUENCE = 60
 # Once a stage has taken this many, it begins no further race.
 SCHEDULES_OF_PAIRS = 200
-SCHEDULES_OF_SEQUENCES = 100
+SCHEDULES_OF_SEQUENCES = 200
+SCHEDULES_OF_DIVISIBLE_CALLS = 100  # that is only a suspicion, which even the sync of a directory raises
 SCHEDULES_IN_DEPTH = 200
 SCHEDULES_OF_TRIPLES = 40
 
@@ -150,8 +151,10 @@ class _Stages:
         overtaken = round_robin(races.sequences() for races in self._overtaken(explorer))
         others = explorer.divisible - explorer.overtaken
         divisible = round_robin(races.sequences() for races in self._prepared if digest(races.scenario) in others)
-        races = chain(islice(early_returns, 1), overtaken, divisible)
-        _explore_until(explorer, self._end_of_stage(explorer, SCHEDULES_OF_SEQUENCES), races, self._one_preemption)
+        end = self._end_of_stage(explorer, SCHEDULES_OF_SEQUENCES)
+        _explore_until(explorer, end, chain(islice(early_returns, 1), overtaken), self._one_preemption)
+        end = min(end, self._end_of_stage(explorer, SCHEDULES_OF_DIVISIBLE_CALLS))
+        _explore_until(explorer, end, divisible, self._one_preemption)
 
     def _explore_removed_locks(self, explorer: Explorer) -> None:
         triples = round_robin(
