@@ -110,7 +110,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """This comes before the project is imported."""
     arguments = early_config.known_args_namespace
     if arguments.fencepost and arguments.fencepost_changed is not None and not _platform_problem():
-        from fencepost.web.edits.plugin import start_watching  # noqa: PLC0415 - see above
+        from fencepost.web.plugin.changed import start_watching  # noqa: PLC0415 - see above
 
         start_watching(early_config, arguments.fencepost_changed)
 
@@ -124,7 +124,7 @@ def pytest_configure(config: pytest.Config) -> None:
     elif not any(config.getoption(name, default=None) for name in _OPTIONS_THAT_RUN_NO_TEST):
         if problem := _platform_problem():
             raise pytest.UsageError(problem)
-        from fencepost.web.plugin import register  # noqa: PLC0415 - see above
+        from fencepost.web.plugin.registration import register  # noqa: PLC0415 - see above
 
         register(config)
 
@@ -166,7 +166,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         for test in tests:
             test.add_marker(pytest.mark.skip(reason=problem))
     elif tests:
-        from fencepost.web.regression.plugin import prepare  # noqa: PLC0415 - see above
+        from fencepost.web.plugin.regression import prepare  # noqa: PLC0415 - see above
 
         prepare(config, items)
     return (yield)
@@ -179,7 +179,7 @@ def fencepost_replay(request: pytest.FixtureRequest) -> Iterator[object]:
     Name that test with ``@pytest.mark.fencepost_replay(NODE_ID, settings=None)``. It runs first, with its fixtures and
     mocks. ``settings`` is a dict of production settings, as for ``--fencepost-setting``.
     """
-    from fencepost.web.regression.plugin import replay_for  # noqa: PLC0415 - see above
+    from fencepost.web.plugin.regression import replay_for  # noqa: PLC0415 - see above
 
     replay = replay_for(request.node)
     yield replay

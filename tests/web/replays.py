@@ -9,8 +9,8 @@ import warnings
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from fencepost.web.channel import Channel
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.replay.link import Link
 
 

@@ -14,7 +14,7 @@ from fencepost.findings.explain.document import Block, Heading, explanation_bloc
 from fencepost.findings.explain.highlight import highlighted_lines
 from fencepost.findings.explain.texts import load_explanation, load_labels, name_of
 from fencepost.findings.kinds import Kind
-from fencepost.web.rules import Rank, Rule
+from fencepost.web.data.rules import Rank, Rule
 
 PROSE_WIDTH = 80
 USAGE_ERROR = 2  # as in argparse

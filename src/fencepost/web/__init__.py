@@ -1,4 +1,4 @@
 """``pytest --fencepost``: finds races and crash bugs in the requests that the tests of a web application make.
 
-``docs/architecture.md`` describes the processes that take part.
+The packages are layers. "The path of one request" in ``docs/architecture.md`` goes through them in order.
 """

@@ -12,7 +12,7 @@ from fencepost.cli.options import ExplainOptions
 from fencepost.findings.explain.document import explanation_blocks, markdown
 from fencepost.findings.explain.texts import load_explanation
 from fencepost.findings.kinds import Anomaly, Kind, Symptom
-from fencepost.web.rules import Rule
+from fencepost.web.data.rules import Rule
 from tests.cli.helpers import COMMAND, environment, fencepost
 
 ESCAPE = "\x1b"

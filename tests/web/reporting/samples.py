@@ -9,13 +9,13 @@ from fencepost.findings import styles
 from fencepost.findings.accepted import Accepted
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Symptom, Trigger
-from fencepost.web.findings import Finding, Scenario
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.results import EndpointResult, Exploration, Results
+from fencepost.web.data.rules import Rule
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.terminal import summary_lines
-from fencepost.web.results import EndpointResult, Exploration, Results
-from fencepost.web.rules import Rule
 
 TEST = "test_shop.py::test_buy"
 

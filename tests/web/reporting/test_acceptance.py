@@ -12,12 +12,12 @@ from fencepost.findings.accepted import AcceptedEndpoint, Sighting, parse, read_
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
-from fencepost.web.findings import FormerIdentity, Scenario
-from fencepost.web.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
+from fencepost.web.data.findings import FormerIdentity, Scenario
+from fencepost.web.data.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
+from fencepost.web.data.results import EndpointResult, Results
+from fencepost.web.data.rules import Rule
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of
-from fencepost.web.results import EndpointResult, Results
-from fencepost.web.rules import Rule
 from tests.web.reporting.samples import (
     TEST,
     accepting,

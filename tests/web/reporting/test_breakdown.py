@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fencepost.web.obstacles import (
+from fencepost.web.data.obstacles import (
     Aborted,
     Blocked,
     InternalFailure,
@@ -14,8 +14,8 @@ from fencepost.web.obstacles import (
     UnsupportedStack,
     WrongTypes,
 )
+from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.reporting import json_report
-from fencepost.web.results import EndpointResult, Results
 from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
 
 pytestmark = pytest.mark.unit

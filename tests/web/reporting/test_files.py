@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from fencepost.findings.kinds import Symptom
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.results import Results
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import write_results
-from fencepost.web.results import Results
 from tests.web.reporting.samples import accepting, blocked, crash, race, report_of, results_of, text_of
 
 pytestmark = pytest.mark.unit

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.web.findings import Scenario
-from fencepost.web.obstacles import Blocked
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.obstacles import Blocked
+from fencepost.web.data.results import Exploration, Pairs
 from fencepost.web.reporting.files import accept_findings, write_results
 from fencepost.web.reporting.reach import Effort
-from fencepost.web.results import Exploration, Pairs
 from tests.web.reporting.samples import TEST, crash, examined, race, report_of, results_of, whole_suite
 
 pytestmark = pytest.mark.unit

@@ -7,12 +7,12 @@ from itertools import permutations
 import pytest
 
 from fencepost.findings.kinds import Symptom
-from fencepost.web.findings import Scenario
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip
+from fencepost.web.data.rules import Rule
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
-from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Skip
-from fencepost.web.rules import Rule
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
 
 pytestmark = pytest.mark.unit

@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.web import obstacles
-from fencepost.web.findings import Scenario
+from fencepost.web.data import obstacles
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.results import Exploration, Results
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.verdict import Doubt
-from fencepost.web.results import Exploration, Results
 from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
 
 pytestmark = pytest.mark.unit

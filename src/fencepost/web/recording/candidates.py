@@ -4,8 +4,8 @@ from collections.abc import Hashable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import RecordedUnit
 from fencepost.web.replay.checkpoint import Checkpoint
 
 MAX_FOLLOWERS = 2

@@ -13,24 +13,24 @@ from types import ModuleType
 from fencepost.base.private import UnsupportedRelease
 from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
-from fencepost.web.frameworks import django as django_requests
-from fencepost.web.frameworks import django_views, flask, starlette
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
-from fencepost.web.options import EndpointFilter
-from fencepost.web.orms import django as django_orm
-from fencepost.web.orms import sqlalchemy
-from fencepost.web.orms.base import OrmStatement
-from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
+from fencepost.web.adapters.frameworks import django as django_requests
+from fencepost.web.adapters.frameworks import django_views, flask, starlette
+from fencepost.web.adapters.orms import django as django_orm
+from fencepost.web.adapters.orms import sqlalchemy
+from fencepost.web.adapters.orms.base import OrmStatement
+from fencepost.web.adapters.orms.sqlalchemy_sessions import noticing_set_up
+from fencepost.web.adapters.tasks import celery, commands, django_tasks, dramatiq, functions, huey, rq
+from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.data.options import EndpointFilter
+from fencepost.web.data.recordings import RecordedUnit, without_operation
+from fencepost.web.data.results import Results
+from fencepost.web.data.units import Intent, Unit, UnitKind
 from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.handoffs import Handoffs
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import RecordedUnit, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
-from fencepost.web.results import Results
-from fencepost.web.units import Intent, Unit, UnitKind
-from fencepost.web.workers import celery, commands, django_tasks, dramatiq, functions, huey, rq
 
 MAX_KEPT = 20
 """For one test, without those that are alike. Each checkpoint is a process."""

@@ -16,8 +16,8 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.program.resp import data_commands
+from fencepost.web.data.redis_keys import CLIENT_PACKAGES, RedisKey, commands_for
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.redis_keys import CLIENT_PACKAGES, RedisKey, commands_for
 
 MODULES = tuple(f"{package}{kind}.connection" for package in CLIENT_PACKAGES for kind in ("", ".asyncio"))
 TIMEOUT_S = 1

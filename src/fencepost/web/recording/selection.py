@@ -7,10 +7,10 @@ from itertools import combinations
 
 import psutil
 
-from fencepost.web.channel import Channel
-from fencepost.web.jobs import Claim, Features, IsKnown, Job, features_of_pair
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Claim, Features, IsKnown, Job, features_of_pair
+from fencepost.web.data.units import Intent, UnitKind
 from fencepost.web.recording.candidates import Candidate
-from fencepost.web.units import Intent, UnitKind
 
 
 def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool, is_affected: bool) -> None:

@@ -9,10 +9,10 @@ from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.row_text import EXACT_OUTPUT, parse_rows, rows_as_json
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
-from fencepost.web.obstacles import NotExamined, UnsupportedStack
-from fencepost.web.records import Snapshot, TableRows, Value
-from fencepost.web.schemas import postgres, sqlite
-from fencepost.web.schemas.base import Schema, TableName, table_keys
+from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.data.recordings import Snapshot, TableRows, Value
+from fencepost.web.data.schemas import Schema, TableName, table_keys
+from fencepost.web.recording import postgres_schema, sqlite_schema
 
 # ruff: noqa: S608 - all names are quoted
 
@@ -59,10 +59,10 @@ def take_snapshot(connection: Any, vendor: str) -> Snapshot:
             return list(cursor.fetchall())
 
         if vendor == "sqlite":
-            schema = sqlite.read_schema(query)
+            schema = sqlite_schema.read_schema(query)
             return Snapshot(_tables(schema, _read_sqlite(query, schema.columns)), schema)
         with _unnoticed(connection, cursor):
-            schema = postgres.read_schema(query)
+            schema = postgres_schema.read_schema(query)
             rows = _read_postgres(query, schema.columns)
             # The server, the role, the options of the connection or a SET may have chosen it.
             ((level,),) = query("SELECT current_setting('default_transaction_isolation')")
@@ -87,7 +87,7 @@ def _select_each(query: Query, expressions: Mapping[TableName, str]) -> Iterator
 
 
 def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> _RowsByTable:
-    names = {table: f"{sqlite.database_of(table)}.{identifier(table.name)}" for table in columns}
+    names = {table: f"{sqlite_schema.database_of(table)}.{identifier(table.name)}" for table in columns}
     rows = {}
     for table, has_rows in _select_each(query, {table: f"EXISTS (SELECT 1 FROM {names[table]})" for table in names}):
         if has_rows:

@@ -7,12 +7,12 @@ from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
-from fencepost.web.obstacles import NotExamined, UnsupportedStack
-from fencepost.web.orms.base import OrmStatement
+from fencepost.web.adapters.orms.base import OrmStatement
+from fencepost.web.adapters.stacks import request_stack
+from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.data.recordings import SESSION_TABLES, OrmName, Snapshot
+from fencepost.web.data.redis_keys import RedisKey
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
-from fencepost.web.records import SESSION_TABLES, OrmName, Snapshot
-from fencepost.web.redis_keys import RedisKey
-from fencepost.web.stacks import request_stack
 
 
 class Use(NamedTuple):

@@ -7,16 +7,16 @@ from functools import partial
 from fencepost.findings.traces import EffectCall
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
-from fencepost.web.examination.actors import ActorPart, Relay, SharedState
-from fencepost.web.examination.crashes import crash_points
-from fencepost.web.examination.testbed import RequestRun, Testbed
-from fencepost.web.examination.triage.answers import UsualAnswer, usual_answer
-from fencepost.web.obstacles import NotExamined
-from fencepost.web.regression.measures import (
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.execution.actors import ActorPart, Relay, SharedState
+from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.explanation.regression_tests.measures import (
     has_committed_all,
     has_uncommitted_writes,
     read_after,
 )
+from fencepost.web.scenarios.crashes import crash_points
+from fencepost.web.triage.answers import UsualAnswer, usual_answer
 
 
 @dataclass(frozen=True)

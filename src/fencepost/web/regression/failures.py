@@ -13,11 +13,11 @@ from fencepost.findings.layout import Remark, diagnostic_lines
 from fencepost.races.pins import parse_schedule
 from fencepost.races.public import RaceFound
 from fencepost.schedules.executions import Inconclusive
-from fencepost.web.examination.actors import CRASHED
-from fencepost.web.examination.explanation import conclude_race
-from fencepost.web.examination.testbed import RequestRun
-from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.execution.actors import CRASHED
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.diagnostics import conclude_race
+from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.regression.actors import RequestActor
 
 

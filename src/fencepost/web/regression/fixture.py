@@ -12,24 +12,24 @@ from fencepost.races.public import RaceWarning
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
-from fencepost.web.examination.actors import ActorPart, Relay, SharedState
-from fencepost.web.examination.copies import Copy
-from fencepost.web.examination.early_starts import early_tasks, start_early
-from fencepost.web.examination.explanation import explain_early_start
-from fencepost.web.examination.pairs.staging import staged
-from fencepost.web.examination.preparation import obstacle_of, usual_testbed
-from fencepost.web.examination.replayer import Replayer
-from fencepost.web.examination.testbed import RequestRun, Testbed
-from fencepost.web.examination.workspace import Workspace
-from fencepost.web.findings import Scenario
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.recordings import WITH_ERRORS, without_operation
+from fencepost.web.execution.actors import ActorPart, Relay, SharedState
+from fencepost.web.execution.database.copies import Copy
+from fencepost.web.execution.preparation import obstacle_of, usual_testbed
+from fencepost.web.execution.replayer import Replayer
+from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.execution.workspace import Workspace
+from fencepost.web.explanation.diagnostics import explain_early_start
+from fencepost.web.explanation.regression_tests.measures import count_effects, value_of
 from fencepost.web.recording.candidates import Candidate
-from fencepost.web.records import WITH_ERRORS, without_operation
 from fencepost.web.regression.actors import Dispatcher, Query, Recorded, RequestActor, Result, inconclusive
-from fencepost.web.regression.contentions import contention_again
-from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
+from fencepost.web.scenarios.early_starts import early_tasks, start_early
+from fencepost.web.scenarios.pairs.staging import staged
+from fencepost.web.scenarios.rivals.again import contention_again
 
 
 class ReplayFixture:

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 import pytest
 
 from fencepost.base.pytest_private import run_test
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.results import Results
 from fencepost.web.recording.candidates import Candidate
 from fencepost.web.recording.invariants import invariants_for
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.regression.originals import own_node_id
-from fencepost.web.results import Results
 
 MAX_ALIKE = 3
 """After a fix such as an upsert, the request of the finding may have the same statements as an earlier one."""

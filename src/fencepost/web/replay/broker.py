@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from fencepost.web.data.units import Message
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Keeping, Retrying, Taking
-from fencepost.web.units import Message
 
 
 @dataclass(frozen=True)

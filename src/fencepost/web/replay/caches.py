@@ -16,14 +16,14 @@ from types import BuiltinFunctionType, SimpleNamespace
 from typing import Any, NoReturn, Protocol
 
 from fencepost.base.heap import instances_of
-from fencepost.web.orms import django_private
-from fencepost.web.redis_keys import CLIENT_PACKAGES
+from fencepost.web.adapters import django_private
+from fencepost.web.adapters.stacks import request_stack
+from fencepost.web.data.redis_keys import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey
 from fencepost.web.replay.redis_clients import is_client
-from fencepost.web.stacks import request_stack
 
 # `get_or_set`, Django's `decr` and Flask-Caching's `memoize` are made of these, as they are with a real server.
 _COMMON_OPERATIONS = ("add", "get", "set", "delete", "get_many", "set_many", "delete_many", "clear")

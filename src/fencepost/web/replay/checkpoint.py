@@ -13,13 +13,13 @@ from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may
 from time import time  # a mock of `time.time` may return anything
 
 from fencepost.sandbox.descriptors import detach_descriptors, file_positions
-from fencepost.web.channel import Channel
-from fencepost.web.obstacles import Aborted
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.obstacles import Aborted
+from fencepost.web.data.units import Unit
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import NICENESS, limit_resources, tether
 from fencepost.web.replay.server import ForkServer
 from fencepost.web.replay.threads.lost import LostThreads
-from fencepost.web.units import Unit
 
 DETACH_TIMEOUT_S = 10.0
 """A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held."""

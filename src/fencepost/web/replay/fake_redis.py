@@ -9,7 +9,7 @@ from types import BuiltinFunctionType
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.redis_keys import InitialKeys, RedisKey, commands_for
+from fencepost.web.data.redis_keys import InitialKeys, RedisKey, commands_for
 
 _TRANSPORT_METHODS = ("_connect", "connect", "disconnect", "can_read", "read_response")
 

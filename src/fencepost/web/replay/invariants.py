@@ -7,8 +7,8 @@ from typing import Any
 from fencepost.base.text import shorten
 from fencepost.races.callbacks import VALUE_WIDTH, takes_arguments
 from fencepost.races.values import error_text
-from fencepost.web.event_loops import run_in_new_loop
-from fencepost.web.orms.base import Redirection
+from fencepost.web.adapters.event_loops import run_in_new_loop
+from fencepost.web.adapters.orms.base import Redirection
 
 Invariants = Mapping[str, Callable[..., Any]]
 """By name."""

@@ -9,7 +9,7 @@ import resource
 from fencepost.base.host.sockets import end_on_activity
 from fencepost.program.host import IS_LINUX
 from fencepost.sandbox.kernel import read_proc
-from fencepost.web.channel import Channel
+from fencepost.web.data.channel import Channel
 
 NICENESS = 5
 """The tests go first, since some of them measure time."""

@@ -7,11 +7,11 @@ from typing import Any, NoReturn
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.sandbox.tripwires import Tripwire
-from fencepost.web.channel import Channel
-from fencepost.web.obstacles import Blocked, NotExamined
-from fencepost.web.project import PROJECT_DIRECTORY
+from fencepost.web.adapters.stacks import request_stack
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.obstacles import Blocked, NotExamined
+from fencepost.web.data.project import PROJECT_DIRECTORY
 from fencepost.web.replay.messages import Crash, InjectedError
-from fencepost.web.stacks import request_stack
 
 MAX_DESCRIPTOR = 4096
 

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey
-from fencepost.web.stacks import request_stack
 
 _FREE = CacheEntry(None)
 _HELD = CacheEntry(b"", expires_at=0)

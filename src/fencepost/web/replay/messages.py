@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
-from fencepost.web.orms.base import Address
-from fencepost.web.records import OrmName, Snapshot
-from fencepost.web.redis_keys import InitialKeys
+from fencepost.web.adapters.orms.base import Address
+from fencepost.web.data.recordings import OrmName, Snapshot
+from fencepost.web.data.redis_keys import InitialKeys
+from fencepost.web.data.translation import Translation
+from fencepost.web.data.units import Message, Outcome
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
-from fencepost.web.translation import Translation
-from fencepost.web.units import Message, Outcome
 
 # To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the first attached channel.
 # The second is its lifeline; see `limits.tether`. That of the checkpoint itself comes before any of these messages.

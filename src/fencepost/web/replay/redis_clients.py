@@ -13,12 +13,12 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from fencepost.base.private import Library
-from fencepost.web.redis_keys import CLIENT_PACKAGES
+from fencepost.web.adapters.stacks import request_stack
+from fencepost.web.data.redis_keys import CLIENT_PACKAGES
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.fake_redis import FakeServers
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import RedisPacket
-from fencepost.web.stacks import request_stack
 
 # ruff: noqa: SLF001 - the clients have no public way to replace the transport of an existing connection
 

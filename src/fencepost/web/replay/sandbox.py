@@ -9,7 +9,7 @@ from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit
-from fencepost.web.orms.base import Address
+from fencepost.web.adapters.orms.base import Address
 
 
 class ReplaySandbox(Sandbox):

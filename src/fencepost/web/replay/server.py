@@ -20,13 +20,16 @@ from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 from fencepost.sandbox.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.sandbox.tripwires import set_tripwires
-from fencepost.web.channel import Channel
-from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
-from fencepost.web.orms.base import BeforeStatement, Redirection
-from fencepost.web.orms.django import DjangoRedirection
-from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
-from fencepost.web.orms.translating import translating
-from fencepost.web.records import OrmName
+from fencepost.web.adapters.orms.base import BeforeStatement, Redirection
+from fencepost.web.adapters.orms.django import DjangoRedirection
+from fencepost.web.adapters.orms.sqlalchemy import SqlAlchemyRedirection
+from fencepost.web.adapters.orms.translating import translating
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.data.recordings import OrmName
+from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.translation import Translation, Translator
+from fencepost.web.data.units import Ending, Outcome, Production, Unit
 from fencepost.web.replay import warmup
 from fencepost.web.replay.broker import RelayedBroker
 from fencepost.web.replay.caches import share_caches
@@ -53,9 +56,6 @@ from fencepost.web.replay.sleeps import report_sleeps
 from fencepost.web.replay.sockets import exempt_from_patches
 from fencepost.web.replay.threads.lost import LostThreads, keep_pools_in_memory
 from fencepost.web.replay.threads.turns import TurnTakingLink
-from fencepost.web.schemas.base import Declarations
-from fencepost.web.translation import Translation, Translator
-from fencepost.web.units import Ending, Outcome, Production, Unit
 
 MIGRATION_GC_THRESHOLD = 50_000
 """With the default, collections would keep going over the heap of the test process, and copy its pages."""

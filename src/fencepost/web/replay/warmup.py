@@ -16,7 +16,7 @@ from functools import partial
 from itertools import takewhile
 from typing import Any, NamedTuple
 
-from fencepost.web.orms import django_private
+from fencepost.web.adapters import django_private
 from fencepost.web.replay import hashes
 
 _FORMS = "(forms)"

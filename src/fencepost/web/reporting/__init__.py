@@ -1,1 +1,4 @@
-"""Turns the results into the summary, the files and the exit status."""
+"""Turns the results into the summary, the report files and the exit status.
+
+Runs in the main pytest process.
+"""

@@ -25,14 +25,14 @@ from fencepost.findings.accepted import (
     read_accepted,
 )
 from fencepost.findings.kinds import Symptom
-from fencepost.web.findings import Finding
-from fencepost.web.obstacles import NotExamined, Tolerance
-from fencepost.web.options import Budget
+from fencepost.web.data.findings import Finding
+from fencepost.web.data.obstacles import NotExamined, Tolerance
+from fencepost.web.data.options import Budget
+from fencepost.web.data.results import EndpointResult
+from fencepost.web.data.rules import Rule
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import former_key_of, key_of, names_of
 from fencepost.web.reporting.reach import Reach
-from fencepost.web.results import EndpointResult
-from fencepost.web.rules import Rule
 
 
 def read_entries(path: Path) -> list[PluginEntry]:

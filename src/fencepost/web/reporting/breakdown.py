@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from fencepost.web.obstacles import NotExamined, Unsuitable, WrongTypes
+from fencepost.web.data.obstacles import NotExamined, Unsuitable, WrongTypes
+from fencepost.web.data.results import EndpointResult
 from fencepost.web.reporting.coverage import by_obstacle
-from fencepost.web.results import EndpointResult
 
 Endpoints = Mapping[str, EndpointResult]
 

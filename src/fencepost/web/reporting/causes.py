@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 
-from fencepost.web.findings import Finding, Scenario
+from fencepost.web.data.findings import Finding, Scenario
 
 
 @dataclass(frozen=True, eq=False)

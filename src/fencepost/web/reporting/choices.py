@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from fencepost.base.text import counted
+from fencepost.web.data.results import Pairs
 from fencepost.web.reporting.report import Report, abridged
-from fencepost.web.results import Pairs
 
 
 def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:

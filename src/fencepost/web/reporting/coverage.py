@@ -5,10 +5,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.text import counted, listed
-from fencepost.web.findings import Scenario
-from fencepost.web.obstacles import NotExamined
-from fencepost.web.results import Competition, EndpointResult, Exploration, Results
-from fencepost.web.rules import Rule
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results
+from fencepost.web.data.rules import Rule
 
 EndpointsByReason = Mapping[str, list[str]]
 """The reason that needs attention most comes first."""

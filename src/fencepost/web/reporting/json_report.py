@@ -7,12 +7,12 @@ from fencepost.base.text import one_line
 from fencepost.findings.accepted import AcceptedEndpoint, Key, PluginEntry
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.paths import relative_path
-from fencepost.web.findings import Finding
+from fencepost.web.data.findings import Finding
+from fencepost.web.data.results import Competition, EndpointResult, Exploration, Pair, Pairs
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.report import Report
-from fencepost.web.results import Competition, EndpointResult, Exploration, Pair, Pairs
 
 FILE_NAME = "web.json"
 

@@ -5,8 +5,8 @@ from pathlib import Path
 from fencepost.base.text import one_line
 from fencepost.findings.accepted import Hazard, Key, place_of
 from fencepost.findings.diagnostics import Location
-from fencepost.web.findings import Finding, Scenario
-from fencepost.web.records import without_operation
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.recordings import without_operation
 
 
 def key_of(finding: Finding, root: Path) -> Key:

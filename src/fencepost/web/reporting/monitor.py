@@ -8,11 +8,11 @@ from collections.abc import Callable, Hashable, Iterator
 from fencepost.base.text import counted, one_line
 from fencepost.findings.display import Display, Progress
 from fencepost.findings.layout import describe_location
-from fencepost.web.channel import Channel
-from fencepost.web.jobs import Await, Collect, Goal, Status
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Await, Collect, Goal, Status
+from fencepost.web.data.results import Results
 from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.report import Report
-from fencepost.web.results import Results
 
 REDRAW_INTERVAL_S = 1.0
 

@@ -9,11 +9,11 @@ from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind
 from fencepost.findings.layout import Remark, describe_location, help_remark
-from fencepost.web.obstacles import Blocked
+from fencepost.web.data.obstacles import Blocked
+from fencepost.web.data.results import Competition
 from fencepost.web.reporting.causes import Cause, Group
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
 from fencepost.web.reporting.report import Report, abridged
-from fencepost.web.results import Competition
 
 _FOLDED_MESSAGES = {
     Kind.PARTIAL_WRITE: "are not atomic",

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 
 from fencepost.base.text import one_line
 from fencepost.findings.accepted import Sighting
-from fencepost.web.findings import Finding, Scenario
-from fencepost.web.options import Budget
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.options import Budget
+from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.reporting.keys import hazard_of, names_of
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import EndpointResult, Results
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,9 +10,10 @@ from fencepost.base.text import counted, listed
 from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
-from fencepost.web.findings import Finding
-from fencepost.web.obstacles import Tolerance, Unreached, WrongTypes
-from fencepost.web.options import EndpointFilter
+from fencepost.web.data.findings import Finding
+from fencepost.web.data.obstacles import Tolerance, Unreached, WrongTypes
+from fencepost.web.data.options import EndpointFilter
+from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.breakdown import Breakdown, count_replayed
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
@@ -21,7 +22,6 @@ from fencepost.web.reporting.reach import Effort, Reach
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.verdict import Doubt, Status, Verdict
-from fencepost.web.results import Results
 
 MAX_NAMES = 3
 

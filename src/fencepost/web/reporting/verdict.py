@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from functools import cached_property
 
+from fencepost.web.data.results import Results
 from fencepost.web.reporting.breakdown import Breakdown, Endpoints, find_breakdown
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import Results
 
 
 class Status(StrEnum):

@@ -11,7 +11,7 @@ import signal
 import sys
 from pathlib import Path
 
-from fencepost.web.units import Production, Retry
+from fencepost.web.data.units import Production, Retry
 
 LIBRARY, MODE = sys.argv[1:]
 PORT = int(os.environ["VALKEY_PORT"])
@@ -75,7 +75,7 @@ def replay(cases, case):
             is_killed(call)
         os._exit(0)
 
-    adapter = importlib.import_module(f"fencepost.web.workers.{LIBRARY}")
+    adapter = importlib.import_module(f"fencepost.web.adapters.tasks.{LIBRARY}")
     with adapter.hook(record, importlib.import_module(adapter.MODULES[0])):
         cases.run_in_test(case)
     os._exit(1)

@@ -9,14 +9,14 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
-from fencepost.web.instances import MOCK_MODULES
+from fencepost.web.adapters.patchers import MOCK_MODULES
+from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
 from fencepost.web.replay.effects.names import kind_of_effect, lock_among
 from fencepost.web.replay.effects.replacements import Replacement
 from fencepost.web.replay.effects.reporter import Reporter, mock_behind
 from fencepost.web.replay.effects.tasks import celery_task
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.workers import celery
 
 # ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent
 

@@ -7,7 +7,7 @@ from types import FunctionType
 
 from fencepost.program.effects import effect_function, stub_effects
 from fencepost.races.values import error_text
-from fencepost.web.obstacles import UnsupportedStack
+from fencepost.web.data.obstacles import UnsupportedStack
 from fencepost.web.replay.effects.reporter import Reporter, is_mock
 from fencepost.web.replay.messages import EffectKind
 

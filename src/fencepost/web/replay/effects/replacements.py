@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from fencepost.base.pytest_private import replaced_attributes
-from fencepost.web.instances import active_patchers
+from fencepost.web.adapters.patchers import active_patchers
 
 _NAMED_TYPES = (type, types.FunctionType, types.MethodType, classmethod, staticmethod)
 

@@ -12,10 +12,10 @@ import pytest
 from fencepost.findings.traces import EffectCall
 from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.imports import when_imported
-from fencepost.web.instances import MOCK_MODULES
+from fencepost.web.adapters.patchers import MOCK_MODULES
+from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, QueuedTask
-from fencepost.web.stacks import request_stack
 
 
 class Reporter:

@@ -1,7 +1,7 @@
 """Reports background tasks instead of running or publishing them.
 
 Tests often run tasks at once, within the request. In production, a worker does that later and in its own transaction.
-Each report says how to run the task, for ``examination/early_starts.py``.
+Each report says how to run the task, for ``scenarios/early_starts.py``.
 """
 
 import contextlib
@@ -12,10 +12,10 @@ import uuid
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NoReturn
 
+from fencepost.web.adapters.tasks import celery, django_tasks, dramatiq, huey, rq
+from fencepost.web.data.units import Unit
 from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
 from fencepost.web.replay.messages import EffectKind, QueuedTask
-from fencepost.web.units import Unit
-from fencepost.web.workers import celery, django_tasks, dramatiq, huey, rq
 
 _DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
 

@@ -25,7 +25,7 @@ from time import sleep  # a replay replaces `time.sleep`
 from typing import Any, NoReturn
 
 from fencepost.base.patching import patched
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Sleeping
 from fencepost.web.replay.threads.frames import Frames, is_of_project, is_waiting, module_of, name_of, running_threads

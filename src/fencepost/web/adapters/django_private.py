@@ -1,0 +1,82 @@
+"""All uses of Django's private attributes. See ``fencepost.base.private``. ``Model._meta`` is public."""
+
+import sys
+from typing import Any
+
+from fencepost.base.private import Library
+from fencepost.web.adapters.django_modules import django_module
+
+# ruff: noqa: SLF001 - that is what this module is for
+
+DJANGO = Library("Django", "django")
+
+# Methods that are wrapped for all connections. The public `execute_wrapper` is for one, and does not see a commit.
+DRIVER_CALLS = ("_execute", "_executemany")
+"""Of ``CursorWrapper``."""
+EXECUTE_WITH_WRAPPERS = "_execute_with_wrappers"
+"""Of ``CursorWrapper``."""
+TRANSACTION_ENDS = ("_commit", "_rollback")
+"""Of ``BaseDatabaseWrapper``."""
+VIEW_CALLERS = ("_get_response", "_get_response_async")
+"""Methods of ``BaseHandler``, which are looked for in stacks."""
+
+
+def check_for_recording(cursors: type) -> None:
+    DJANGO.require(cursors, *DRIVER_CALLS)
+
+
+def check_for_replays() -> None:
+    """Call this before any replay, in which the application could catch the error."""
+    DJANGO.require(django_module("db.backends.utils").CursorWrapper, EXECUTE_WITH_WRAPPERS)
+    DJANGO.require(django_module("db.backends.base.base").BaseDatabaseWrapper, *TRANSACTION_ENDS)
+    DJANGO.require(django_module("core.handlers.base").BaseHandler, *VIEW_CALLERS)
+    locmem = django_module("core.cache.backends.locmem")
+    DJANGO.require(locmem, "_caches")
+    DJANGO.require(locmem.LocMemCache(__name__, {}), "_cache", "_expire_info", "_delete")
+    template_backends()
+
+
+def forget_connections(handler: Any) -> object:
+    """Forget those of all threads, without closing them. Return what holds them."""
+    inherited = DJANGO.get(handler, "_connections")
+    handler._connections = type(handler)()._connections
+    return inherited
+
+
+def existing_connection(handler: Any, alias: str) -> Any:
+    """Return None rather than create one."""
+    return getattr(DJANGO.get(handler, "_connections"), alias, None)
+
+
+def undo_overridden_settings() -> None:
+    """Only an override itself has a public way to undo it."""
+    conf = django_module("conf")
+    holder = DJANGO.get(conf.settings, "_wrapped")
+    while isinstance(getattr(holder, "default_settings", None), conf.Settings | conf.UserSettingsHolder):
+        holder = holder.default_settings
+    conf.settings._wrapped = holder
+
+
+def template_backends() -> list[Any]:
+    """The public ``all`` would create the missing ones."""
+    templates = sys.modules.get("django.template")
+    return list(DJANGO.get(templates.engines, "_engines").values()) if templates else []
+
+
+def cache_location(cache: Any) -> str:
+    caches = django_module("core.cache.backends.locmem")._caches
+    return str(next(location for location, entries in caches.items() if entries is cache._cache))
+
+
+def cache_entries(cache: Any) -> list[tuple[str, Any, Any]]:
+    """Return the key, the pickled value and the expiry of each entry of a ``LocMemCache``."""
+    return [(key, value, cache._expire_info[key]) for key, value in cache._cache.items()]
+
+
+def store_cache_entry(cache: Any, key: str, value: object, expires_at: float | None) -> None:
+    """A value of None deletes the entry."""
+    if value is None:
+        cache._delete(key)
+    else:
+        cache._cache[key] = value
+        cache._expire_info[key] = expires_at

@@ -1,0 +1,138 @@
+"""What the adapters for HTTP have in common. They alone know methods and status codes."""
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from http import HTTPMethod, HTTPStatus
+from typing import Self
+from urllib.parse import urlsplit
+
+from fencepost.program.call_sites import CallStack, raising_stack
+from fencepost.races.values import error_text
+from fencepost.web.adapters.frameworks.operations import Operation, error_codes_in
+from fencepost.web.data.recordings import WITH_ERRORS
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind
+
+NO_ROUTE = "(no route)"
+"""In the name of an endpoint, if the URL matches none."""
+
+_VARIABLE_SEGMENT = re.compile(r"[^/]*\d[^/]*|[^/]{20,}")
+_WRITING_METHODS = (HTTPMethod.POST, HTTPMethod.PUT, HTTPMethod.PATCH, HTTPMethod.DELETE)
+_REASONS: dict[int, Reason] = {
+    HTTPStatus.NOT_MODIFIED: Reason.UNCHANGED,
+    HTTPStatus.UNAUTHORIZED: Reason.LOGGED_OUT,
+    HTTPStatus.FORBIDDEN: Reason.LOGGED_OUT,
+    HTTPStatus.CONFLICT: Reason.TOO_LATE,
+    HTTPStatus.GONE: Reason.TOO_LATE,
+    HTTPStatus.PRECONDITION_FAILED: Reason.TOO_LATE,
+    HTTPStatus.LOCKED: Reason.TOO_LATE,
+}
+
+
+@dataclass(frozen=True)
+class HttpResponse:
+    status: int
+    location: str = ""
+    body: str = field(default="", repr=False)
+    """Empty unless the response is JSON or text."""
+    is_json: bool = False
+    error: str = ""
+    """The exception that the application did not handle, if any."""
+    error_stack: CallStack = ()
+
+    @classmethod
+    def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
+        """``headers`` must ignore case, or have its names in lower case."""
+        content_type = headers.get("content-type", "text/plain")
+        is_json = "json" in content_type
+        is_text = is_json or content_type.startswith("text/") or "xml" in content_type
+        text = body.decode(errors="replace") if is_text else ""
+        return cls(int(status), headers.get("location", ""), text, is_json)
+
+    def outcome(self, operation: Operation | None = None) -> Outcome:
+        """GraphQL and JSON-RPC report their errors in the body, despite the status."""
+        may_hide_errors = operation is not None and self.is_json and self.status < HTTPStatus.MULTIPLE_CHOICES
+        errors = error_codes_in(self.body) if may_hide_errors else frozenset()
+        target = urlsplit(self.location)
+        detail = ""
+        if errors:
+            codes = ", ".join(sorted(errors - {""}))
+            detail = f"{WITH_ERRORS} ({codes})" if codes else WITH_ERRORS
+        elif self.location:
+            detail = f" to {_VARIABLE_SEGMENT.sub('*', target.path)}"
+        return Outcome(
+            self._ending(has_errors=bool(errors)),
+            str(self.status),
+            detail,
+            verb="responds",
+            reason=_REASONS.get(self.status),
+            is_redirect=bool(self.location),
+            body=self.body,
+            is_json=self.is_json,
+            query=target.query,
+            error=self.error,
+            error_stack=self.error_stack,
+        )
+
+    def _ending(self, *, has_errors: bool) -> Ending:
+        if self.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            return Ending.FAILED
+        return Ending.REFUSED if has_errors or self.status >= HTTPStatus.BAD_REQUEST else Ending.ACCEPTED
+
+
+def server_error(error: BaseException) -> HttpResponse:
+    """Return what a server responds if the application raises this exception."""
+    return HttpResponse(500, error=error_text(error), error_stack=raising_stack(error))
+
+
+class HttpRequest(ABC):
+    """Implements ``Unit``, together with the subclass for a framework."""
+
+    kind = UnitKind.REQUEST
+    delivery = Delivery()
+    operation: Operation | None
+    status: int | None = None
+    """The hook sets this once the application has responded to the test."""
+
+    @property
+    @abstractmethod
+    def method(self) -> str: ...
+
+    @property
+    @abstractmethod
+    def route(self) -> str: ...
+
+    @abstractmethod
+    def respond(self, production: Production) -> HttpResponse:
+        """Serve the request in a replay."""
+
+    @property
+    def endpoint(self) -> str:
+        route = self.route
+        if self.operation is None or route == NO_ROUTE:
+            return f"{self.method} {route}"
+        return f"{self.method} {route} ({self.operation})"
+
+    @property
+    def intent(self) -> Intent:
+        if self.method == HTTPMethod.GET or (self.operation is not None and self.operation.is_query):
+            return Intent.READ
+        return Intent.DELETE if self.method == HTTPMethod.DELETE else Intent.WRITE
+
+    @property
+    def is_expected_to_write(self) -> bool:
+        if self.operation is not None and not self.operation.is_mutation:
+            return False
+        is_routed = self.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED)
+        return self.method in _WRITING_METHODS and is_routed
+
+    @property
+    def outcome(self) -> Outcome | None:
+        return None if self.status is None else HttpResponse(int(self.status)).outcome()  # it may be an enum
+
+    def replay(self, production: Production) -> Outcome:
+        return self.respond(production).outcome(self.operation)
+
+    def failure(self, error: BaseException) -> Outcome:
+        return server_error(error).outcome()

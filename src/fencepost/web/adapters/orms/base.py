@@ -1,0 +1,77 @@
+"""The interface between the adapter for an ORM and the rest of the plugin."""
+
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Protocol
+
+from fencepost.program.call_sites import CallStack
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.recordings import OrmName, Snapshot
+from fencepost.web.data.schemas import Declarations
+
+MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"
+
+
+@dataclass(frozen=True, kw_only=True)
+class OrmStatement:
+    """A statement that the ORM is about to execute for a test."""
+
+    sql: str
+    orm: OrmName
+    database: Hashable
+    """Tells the databases of one ORM apart."""
+    vendor: str
+    """Such as ``sqlite`` or ``postgresql``."""
+    connection: Any
+    """The DB-API connection. What is executed on it directly is hidden from the ORM."""
+    obstacle: NotExamined | None = None
+    """Why a request that executes this statement cannot be replayed."""
+
+
+Trace = Callable[[OrmStatement], None]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Address:
+    """Where a replay reaches the copy."""
+
+    host: str
+    """The directory of a Unix socket."""
+    port: int
+    user: str
+    password: str = field(repr=False)
+    database: str
+
+    @property
+    def socket_path(self) -> str:
+        return f"{self.host}/.s.PGSQL.{self.port}"
+
+
+BeforeStatement = Callable[[CallStack], None]
+"""Takes the lines that lead to the next statement."""
+
+
+class Redirection(Protocol):
+    """An ORM that was pointed at the copy, in a fork of the test process.
+
+    The connections of the test must be neither used nor closed there, since the test still needs them.
+    """
+
+    def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
+        """``settings`` are those of production."""
+
+    @staticmethod
+    def load_drivers() -> None:
+        """Called before the sandbox is in force: without its binary package, psycopg starts a program to find libpq."""
+
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:
+        """Create those tables of the snapshot that the ORM knows better than the test's database does."""
+
+    async def commit_injected(self) -> None:
+        """Commit a session that the test has injected, as the dependency that it replaces would."""
+
+    def new_session(self, *, is_async: bool) -> object:
+        """Return the argument of an invariant that takes one."""
+
+    def require_copy(self) -> None:
+        """Raise ``NotExamined`` if the replay has tried to bypass the copy."""

@@ -1,0 +1,115 @@
+"""A unit of work that is the call of a function."""
+
+import contextlib
+import functools
+import inspect
+import json
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.base.patching import patched
+from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
+from fencepost.races.refusals import is_deliberate
+from fencepost.races.values import error_text
+from fencepost.web.adapters.event_loops import run_in_new_loop
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, UnitKind
+
+NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
+
+RETURNS = Outcome(Ending.ACCEPTED, "returns")
+
+_REFUSALS = ("LockError", "RateLimitExceeded", "SystemExit", "TaskLockedException")
+"""These are deliberate although no ``raise`` under test is behind them: a library's lock or limit, or ``sys.exit``."""
+
+
+@dataclass
+class Call:
+    """Implements ``Unit``."""
+
+    kind: UnitKind
+    name: str
+    run: Callable[..., object]
+    """Does what production does for one attempt. It may return a coroutine."""
+    delivery: Delivery = field(default_factory=Delivery)
+    outcome: Outcome | None = None
+
+    intent = Intent.WRITE
+
+    @property
+    def endpoint(self) -> str:
+        return f"{self.kind} {self.name}"
+
+    @property
+    def is_expected_to_write(self) -> bool:
+        return self.kind is UnitKind.FUNCTION
+
+    def note_return(self) -> None:
+        self.outcome = RETURNS
+
+    def application_context(self) -> contextlib.AbstractContextManager[object]:
+        """A checkpoint is still in any context that its test has entered."""
+        return contextlib.nullcontext()
+
+    def replay(self, production: Production) -> Outcome:  # noqa: ARG002 - part of the protocol
+        return self._returned(self._attempt())
+
+    def failure(self, error: BaseException) -> Outcome:
+        """A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds."""
+        if isinstance(error, SystemExit) and not error.code:
+            return RETURNS
+        name = type(error).__name__
+        is_refusal = is_deliberate(error) or name in _REFUSALS
+        ending = Ending.REFUSED if is_refusal else Ending.FAILED
+        return Outcome(ending, f"raises {name}", error=error_text(error), error_stack=raising_stack(error))
+
+    def _attempt(self, *arguments: object) -> object:
+        result = self.run(*arguments)
+        return run_in_new_loop(result) if inspect.iscoroutine(result) else result
+
+    def _returned(self, result: object) -> Outcome:
+        if not self.kind.has_caller:
+            return RETURNS
+        # To ask an object for its text might run a query.
+        body = json.dumps(result, skipkeys=True, default=lambda value: type(value).__name__)
+        return Outcome(Ending.ACCEPTED, RETURNS.code, body=body, is_json=True)
+
+
+Describe = Callable[..., Call | None]
+"""Takes the arguments of a function, and returns the unit that this call is, if any."""
+
+
+def recording(function: Callable[..., Any], describe: Describe, record: Record) -> Callable[..., Any]:
+    """Return a function that does the same, and records each call."""
+
+    @functools.wraps(function)
+    def recorded(*arguments: Any, **options: Any) -> Any:
+        call = describe(*arguments, **options)
+        if call is None:
+            return function(*arguments, **options)
+        with record(call):
+            result = function(*arguments, **options)
+            call.note_return()
+        return result
+
+    @functools.wraps(function)
+    async def recorded_async(*arguments: Any, **options: Any) -> Any:
+        call = describe(*arguments, **options)
+        if call is None:
+            return await function(*arguments, **options)
+        with record(call):
+            result = await function(*arguments, **options)
+            call.note_return()
+        return result
+
+    return recorded_async if inspect.iscoroutinefunction(function) else recorded
+
+
+def recording_method(owner: type, name: str, describe: Describe, record: Record) -> patched:
+    return patched(owner, name, recording(getattr(owner, name), describe, record))
+
+
+def is_of_project(module: str) -> bool:
+    path = getattr(sys.modules.get(module), "__file__", None)
+    return isinstance(path, str) and INSTALLED_PACKAGES not in path

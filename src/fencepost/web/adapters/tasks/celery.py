@@ -1,0 +1,166 @@
+"""Celery. A test calls a task, or runs it eagerly, which goes through ``Task.apply``."""
+
+import contextlib
+import functools
+import importlib
+import inspect
+import socket
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from fencepost.base.patching import patched
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
+from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
+
+MODULES = ("celery.app.task",)
+
+_UNIQUE_PACKAGES = ("celery_once", "celery_singleton")
+_FIRST_DELIVERY = {"is_eager": True, "exchange": None, "routing_key": None, "priority": None, "redelivered": False}
+_REDELIVERY = _FIRST_DELIVERY | {"redelivered": True}
+
+
+@contextlib.contextmanager
+def hook(record: Record, module: Any) -> Iterator[None]:
+    apply = module.Task.apply
+    bind = module.Task.bind.__func__
+    hooked: set[type] = set()
+
+    @functools.wraps(apply)
+    def recording_apply(task: Any, args: Any = None, kwargs: Any = None, *others: Any, **options: Any) -> Any:
+        if str(task.name).startswith("celery."):  # the parts of a workflow are tasks by themselves
+            return apply(task, args, kwargs, *others, **options)
+        call = call_of(task, args or (), kwargs or {}, retries=options.get("retries"), headers=options.get("headers"))
+        with record(call):
+            result = apply(task, args, kwargs, *others, **options)
+            if result.successful():
+                call.note_return()
+        return result
+
+    def hook_calls(task_class: type) -> None:
+        """A base class may take a lock in its own ``__call__``, and a checkpoint must come before that."""
+        for owner in task_class.__mro__:
+            if "__call__" in vars(owner) and owner not in hooked:
+                hooked.add(owner)
+                stack.enter_context(recording_method(owner, "__call__", _describe, record))
+
+    def hooking_bind(task_class: type, app: Any) -> Any:
+        hook_calls(task_class)
+        return bind(task_class, app)
+
+    with contextlib.ExitStack() as stack:
+        classes = [module.Task]
+        for task_class in classes:
+            classes += task_class.__subclasses__()
+            hook_calls(task_class)
+        stack.enter_context(patched(module.Task, "apply", recording_apply))
+        stack.enter_context(patched(module.Task, "bind", classmethod(hooking_bind)))
+        yield
+
+
+def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object], **request: object) -> Call:
+    """``request`` has attributes of ``task.request``. Those that are None get their defaults."""
+    given = {name: value for name, value in request.items() if value is not None}
+    run = functools.partial(_deliver, task, {"args": args, "kwargs": kwargs, **given})
+    return QueuedCall(UnitKind.TASK, task.name, run, _delivery_of(task))
+
+
+def registered(app: Any, name: str | None) -> Any:
+    """Return the task of that name, if any. ``app.tasks`` would finalize the application, which a test could notice."""
+    return app._tasks.get(name)  # noqa: SLF001 - see above
+
+
+def _describe(task: Any, /, *args: object, **kwargs: object) -> Call | None:
+    """A class that is not registered cannot be sent to a worker. A mixin may also serve other classes."""
+    is_task = isinstance(task, importlib.import_module("celery.app.task").Task)
+    return call_of(task, args, kwargs) if is_task and registered(task.app, task.name) else None
+
+
+def _delivery_of(task: Any) -> Delivery:
+    packages = [base.__module__.partition(".")[0] for base in type(task).__mro__]
+    unique = next((package for package in packages if package in _UNIQUE_PACKAGES), None)
+    if task.acks_late and task.reject_on_worker_lost:
+        retry = Retry.AFTER_KILL
+        rule = "with acks_late, Celery delivers a task again if its worker is killed"
+    elif task.acks_late:  # if only a child of the pool is killed, its parent acknowledges the task
+        retry = Retry.AFTER_KILL
+        rule = "with acks_late, Celery delivers a task again if its whole worker is killed"
+    elif _is_retried_if_lost(task, retries=0):
+        retry = Retry.AFTER_KILL
+        rule = "with retry_on_worker_lost, Celery retries a task if its pool process is killed"
+    else:
+        retry = Retry.AFTER_EXCEPTION
+        rule = "without acks_late, Celery does not deliver a task again"
+    return Delivery(
+        may_overlap=unique is None,
+        overlap_rule=f"{unique} keeps a task unique" if unique else NO_UNIQUENESS.format(queue="Celery"),
+        retry=retry,
+        retry_rule=rule,
+    )
+
+
+def _is_retried_if_lost(task: Any, retries: int) -> bool:
+    """This follows ``Request.on_failure``. An older release accepts the option, but ignores it."""
+    is_supported = hasattr(importlib.import_module("celery.app.task").Task, "retry_on_worker_lost")
+    has_retries = task.max_retries is None or retries < task.max_retries
+    return bool(is_supported and task.retry_on_worker_lost and has_retries)
+
+
+def _deliver(task: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
+    """Run it with its signals and handlers, which may release a lock. Raise the exception with which it fails."""
+    request = {
+        "id": attempt.message.id,
+        "root_id": recorded.get("id", attempt.message.id),
+        "task": task.name,
+        "hostname": socket.gethostname(),
+        "is_eager": True,
+        "retries": 0,
+        "delivery_info": _FIRST_DELIVERY,
+        **recorded,
+        **attempt.changes,
+    }
+    if task.acks_late:
+        attempt.redeliver_if_killed(delivery_info=_REDELIVERY)
+    elif _is_retried_if_lost(task, request["retries"]):
+        attempt.redeliver_if_killed(retries=request["retries"] + 1)
+
+    # Not `task.apply`, which would run a retry by itself, and without giving the other replay a turn.
+    trace = importlib.import_module("celery.app.trace").build_tracer(task.name, task, eager=True, app=task.app)
+    with _sending_retries(task, attempt), _keeping_request(task):
+        ending = trace(request["id"], request["args"], request["kwargs"], request).info
+    match ending and ending.state:
+        case "FAILURE":
+            raise ending.retval
+        case "REJECTED" if ending.retval.requeue and task.acks_late:  # otherwise it has been acknowledged already
+            attempt.retry(is_delayed=False, delivery_info=_REDELIVERY)
+        case "RETRY" if not inspect.ismethod(task.retry):  # the test has mocked it
+            attempt.retry(is_delayed=True, retries=request["retries"] + 1)
+
+
+def _sending_retries(task: Any, attempt: Attempt) -> patched:
+    """Return a context in which ``task.retry`` works as in a worker, and sends its message to the attempt."""
+    retry = task.retry
+    signatures = importlib.import_module("celery.canvas").Signature
+
+    def send(signature: Any) -> None:
+        options = signature.options
+        attempt.retry(
+            is_delayed=bool(options.get("countdown") or options.get("eta")),
+            args=signature.args,
+            kwargs=signature.kwargs,
+            retries=options["retries"],
+            headers=options.get("headers"),
+            delivery_info=_FIRST_DELIVERY,
+        )
+
+    def retry_in_worker(*arguments: object, **options: object) -> object:
+        with patched(task.request, "is_eager", value=False), patched(signatures, "apply_async", send):
+            return retry(*arguments, **options)
+
+    return patched(task, "retry", retry_in_worker)
+
+
+def _keeping_request(task: Any) -> patched:
+    """In older releases, an override of ``__call__`` hides the request unless it runs in a worker."""
+    push = task.push_request
+    return patched(task, "push_request", lambda *arguments, **fields: push(*arguments, **vars(task.request) | fields))

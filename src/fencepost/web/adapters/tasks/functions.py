@@ -1,0 +1,48 @@
+"""The functions that the ini option ``fencepost_functions`` names, such as the jobs of a scheduler."""
+
+import contextlib
+import functools
+from collections.abc import Iterator
+from types import FunctionType, ModuleType
+
+from fencepost.base.patching import patched
+from fencepost.program.attributes import patched_everywhere
+from fencepost.program.imports import when_imported
+from fencepost.web.adapters.tasks.base import Call, recording
+from fencepost.web.data.units import Delivery, Record, UnitKind
+
+_RULE = "a function in fencepost_functions is taken to run in any number of processes, and again after a crash"
+_DELIVERY = Delivery(overlap_rule=_RULE, retry_rule=_RULE)
+
+
+@contextlib.contextmanager
+def hook(record: Record, path: str) -> Iterator[None]:
+    """Import nothing, which might change what the tests do. So any part of the path may turn out to be the module."""
+    names = path.split(".")
+    with contextlib.ExitStack() as stack:
+        for end in range(max(len(names) - 2, 1), len(names)):  # the module of a class, or that of a function
+            patch = functools.partial(_patch, record, path, names[end:])
+            stack.enter_context(when_imported(".".join(names[:end]), patch))
+        yield
+
+
+def _patch(record: Record, path: str, names: list[str], module: ModuleType) -> contextlib.AbstractContextManager[None]:
+    """``names`` has that of a function, or those of a class and its method."""
+    *classes, name = names
+    owner = vars(module).get(classes[0]) if classes else module
+    if not isinstance(owner, type if classes else ModuleType):
+        return contextlib.nullcontext()
+    attribute = vars(owner).get(name)
+    function = attribute.__func__ if isinstance(attribute, staticmethod | classmethod) else attribute
+    if not isinstance(function, FunctionType):
+        return contextlib.nullcontext()
+
+    def describe(*args: object, **kwargs: object) -> Call:
+        return Call(UnitKind.FUNCTION, path, functools.partial(function, *args, **kwargs), _DELIVERY)
+
+    recorded = recording(function, describe, record)
+    if not classes:
+        return patched_everywhere({function: recorded})
+    if isinstance(attribute, staticmethod | classmethod):
+        return patched(owner, name, type(attribute)(recorded))
+    return patched(owner, name, recorded)

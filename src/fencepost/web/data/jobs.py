@@ -1,0 +1,163 @@
+"""The messages to the service that examines requests, and from there to an examiner. Each gets a reply."""
+
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from fencepost.web.data.footprints import Footprint
+from fencepost.web.data.obstacles import Aborted, FailsAlone, InternalFailure, NotExamined, Unstaged, Unsuitable
+from fencepost.web.data.recordings import RecordedUnit
+from fencepost.web.data.results import Pair, Results, pair_of
+from fencepost.web.data.units import Intent
+
+Features = frozenset[Hashable]
+"""What a request does, or which two are paired. It is worth examining if no earlier one has done all of that."""
+
+
+def features_of_pair(*requests: RecordedUnit) -> Features:
+    return frozenset({frozenset(request.endpoint for request in requests)})
+
+
+@dataclass(frozen=True)
+class Claim:
+    """Asks whether a job with these features may be needed. That spares the service most of the others."""
+
+    features: Features
+    endpoint: str | None = None
+    """That of the request which is left out otherwise. None for a pair."""
+
+
+@dataclass(frozen=True)
+class IsKnown:
+    """Asks whether earlier jobs have had all of these features, from whichever process."""
+
+    features: Features
+
+
+@dataclass(frozen=True, kw_only=True)
+class Job:
+    """A request to examine by itself, or two that are to race. A channel to a branch of each checkpoint is attached.
+
+    If it ``joins_pool``, the channel to the checkpoint itself comes before those.
+    """
+
+    requests: Sequence[RecordedUnit]
+    followers: Sequence[RecordedUnit] = ()
+    """See ``scenarios/followers.py``. Their channels come last."""
+    features: Features
+    is_of_fixture: bool = False
+    is_other_payload: bool = False
+    """Whether the request does nothing new at its endpoint, but may change other columns."""
+    is_from_pool: bool = False
+    memory_bytes: int = 0
+    """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
+
+    @property
+    def is_pair(self) -> bool:
+        return len(self.requests) > 1
+
+    @property
+    def is_partner(self) -> bool:
+        return all(request.is_partner for request in self.requests)
+
+    @property
+    def is_survey(self) -> bool:
+        """Whether only the footprint is wanted."""
+        return self.is_other_payload or self.is_partner
+
+    @property
+    def joins_pool(self) -> bool:
+        return not self.is_pair and not self.is_of_fixture and self.requests[0].intent is not Intent.READ
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether its endpoint counts as fully examined without it."""
+        return self.is_survey or self.is_from_pool
+
+    @property
+    def pair(self) -> Pair:
+        return pair_of(*(request.endpoint for request in self.requests))
+
+    @property
+    def endpoint(self) -> str:
+        return self.requests[0].endpoint
+
+
+class Goal(Enum):
+    ROOM = auto()
+    """The backlog can take the jobs of another test."""
+    END = auto()
+    """No job is left."""
+
+
+@dataclass(frozen=True)
+class Await:
+    """Asks for the ``Status``, once the goal is reached, the time has run out, or this timeout has passed."""
+
+    goal: Goal
+    timeout_s: float
+
+
+@dataclass(frozen=True, kw_only=True)
+class Status:
+    may_go_on: bool
+    """Whether the goal is reached, or the time has run out."""
+    stages: int
+    """How many have ended. The results are the same for as long as this is."""
+    jobs: int
+    begun: int
+    """How many of the jobs have had their first stage."""
+    finished: int
+
+
+@dataclass(frozen=True)
+class TestsEnded:
+    """No more jobs will come, so the last pairs can be chosen."""
+
+
+@dataclass(frozen=True)
+class Collect:
+    """Asks for the ``Results`` so far."""
+
+
+@dataclass(frozen=True)
+class Advance:
+    """Asks an examiner to run the next stage of a job. The reply is a ``JobState``, or None if it has no such job."""
+
+    number: int
+    job: Job | None = None
+    """Only for the first stage, as are the attached channels."""
+
+
+@dataclass(frozen=True)
+class Abandon:
+    """Tells an examiner to forget a job that it has begun."""
+
+    number: int
+
+
+@dataclass
+class JobState:
+    results: Results = field(default_factory=Results)
+    """Those of all stages so far."""
+    is_examined: bool = False
+    """Whether the first stage has succeeded. If not, another job with the same features takes its place."""
+    is_finished: bool = False
+    footprint: Footprint | None = None
+
+    def fail(self, job: Job, obstacle: NotExamined) -> None:
+        first, *others = job.requests
+        may_fail_run = isinstance(obstacle, InternalFailure | Aborted)
+        # A request that is replayed only for its footprint may still take a branch that fails on PostgreSQL.
+        may_fail_run |= job.is_other_payload and not job.is_partner and isinstance(obstacle, FailsAlone)
+        is_only_counted = not may_fail_run and (job.is_optional or isinstance(obstacle, Unstaged))
+        if others:
+            reason = str(obstacle) if isinstance(obstacle, Unstaged) else f"one of the two {obstacle}"
+            self.results.pairs.unstaged[job.pair] = reason
+            # Any other obstacle may be that of the other endpoint, which reports it by itself.
+            kind = type(obstacle) if may_fail_run else Unsuitable
+            obstacle = kind(f"was not raced against {others[0].endpoint}, because {reason}")
+        if not is_only_counted:
+            self.results.endpoint(first.endpoint).add_obstacle(obstacle)
+            self.results.attribute_to(first.test)
+        self.is_finished = True

@@ -1,0 +1,140 @@
+"""The options that affect how requests are examined."""
+
+import ast
+import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+from typing import Self
+
+from fencepost.base.errors import ConfigError
+from fencepost.web.data.recordings import RecordedUnit, without_operation
+from fencepost.web.data.units import Delivery
+
+
+@dataclass(frozen=True, order=True)
+class Budget:
+    """These are counts, so that a run can be repeated. The serial orders are not included."""
+
+    total: int = 12
+    """The most schedules of one race, and the most crash points of one request."""
+    systematic: int = 4
+    """Once each window has had its schedule, the search goes on only until this many have run. It seldom finds more."""
+
+    @classmethod
+    def of(cls, count: int) -> Self:
+        """Return that of ``--fencepost-budget``, or the default for 0."""
+        return cls(count, count) if count else cls()
+
+    def includes(self, other: Self) -> bool:
+        return self.total >= other.total and self.systematic >= other.systematic
+
+
+@dataclass(frozen=True, kw_only=True)
+class Declarations:
+    """What the user says about production. The entries may have the wildcards of a shell."""
+
+    logs: Sequence[str] = ()
+    """Tables on which nothing depends."""
+    statistics: Sequence[str] = ()
+    """Columns on which nothing depends, as ``TABLE.COLUMN``."""
+    exclusive: Sequence[str] = ()
+    """Endpoints that never run twice at once, as in ``EndpointFilter``."""
+
+    def __post_init__(self) -> None:
+        for entry in self.logs:
+            if len(entry.split()) != 1 or "," in entry:
+                raise ConfigError(f"invalid entry {entry!r} in fencepost_logs; expected one table on each line")
+        for entry in self.statistics:
+            if len(entry.split()) != 1 or "," in entry or "." not in entry.strip("."):
+                raise ConfigError(f"invalid entry {entry!r} in fencepost_statistics; expected TABLE.COLUMN")
+
+    def has_log(self, table: str) -> bool:
+        return any(fnmatchcase(table, entry) for entry in self.logs)
+
+    def has_statistic(self, table: str, column: str) -> bool:
+        return bool(column) and any(fnmatchcase(f"{table}.{column}", entry) for entry in self.statistics)
+
+    def delivery_of(self, recording: RecordedUnit) -> Delivery:
+        if any(_matches(recording.endpoint, pattern) for pattern in self.exclusive):
+            return replace(recording.delivery, may_overlap=False, overlap_rule="it is listed in fencepost_exclusive")
+        return recording.delivery
+
+    def unmatched(self, columns: Mapping[str, Sequence[str]]) -> list[str]:
+        """Return a caveat for each entry that names none of these tables, or none of their columns."""
+        names = [f"{table}.{column}" for table in columns for column in columns[table]]
+        logs = [entry for entry in self.logs if not any(fnmatchcase(table, entry) for table in columns)]
+        statistics = [entry for entry in self.statistics if not any(fnmatchcase(name, entry) for name in names)]
+        return [
+            *(f"{entry} in fencepost_logs is no table of the database" for entry in logs),
+            *(f"{entry} in fencepost_statistics is no column of the database" for entry in statistics),
+        ]
+
+
+@dataclass(frozen=True, kw_only=True)
+class EndpointFilter:
+    """Its patterns may have the wildcards of a shell, and may leave out the method and the operation."""
+
+    only: Sequence[str] = ()
+    excluded: Sequence[str] = ()
+
+    def admits(self, endpoint: str) -> bool:
+        is_wanted = not self.only or any(_matches(endpoint, pattern) for pattern in self.only)
+        return is_wanted and not any(_matches(endpoint, pattern) for pattern in self.excluded)
+
+    def unmatched(self, endpoints: Collection[str]) -> list[str]:
+        """Return a message for each pattern that was to select endpoints, but matches none of these."""
+        patterns = [pattern for pattern in self.only if not any(_matches(name, pattern) for name in endpoints)]
+        return [f"--fencepost-only {pattern} matches no endpoint that the tests write through" for pattern in patterns]
+
+
+def _matches(endpoint: str, pattern: str) -> bool:
+    """A route may itself have brackets, so a pattern also matches literally."""
+    names = [endpoint, without_operation(endpoint)]
+    names += [name.partition(" ")[2] for name in names]
+    return any(name == pattern or fnmatchcase(name, pattern) for name in names)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    processes: int = 1
+    """How many requests are examined at the same time."""
+    budget: Budget = field(default_factory=Budget)
+    max_pairs: int | None = None
+    """How many pairs of different requests the pool may choose. By default, that depends on the number of requests."""
+    max_time_s: float = math.inf
+    """How long pytest may wait for the examination, in total."""
+    endpoints: EndpointFilter = field(default_factory=EndpointFilter)
+    settings: Mapping[str, object] = field(default_factory=dict)
+    """What production has but the tests do not, such as ``ATOMIC_REQUESTS``. It applies only to replays."""
+    effects: Mapping[str, object] = field(default_factory=dict)
+    """The functions that replays stub and count as effects: the result of each by its dotted path."""
+    functions: Sequence[str] = ()
+    """The dotted paths of those that are units of work."""
+    declarations: Declarations = field(default_factory=Declarations)
+
+
+def parse_effects(lines: Iterable[str]) -> dict[str, object]:
+    """Parse the ini option ``fencepost_effects``. Each line is ``PATH`` or ``PATH = RESULT``."""
+    effects = {}
+    for line in lines:
+        path, _, result = (part.strip() for part in line.partition("="))
+        if not _is_dotted_path(path):
+            raise ConfigError(f"invalid entry {line!r} in fencepost_effects; expected a path such as shop.bank.charge")
+        try:
+            effects[path] = ast.literal_eval(result or "None")
+        except (ValueError, SyntaxError, TypeError):
+            raise ConfigError(f"invalid result of {path} in fencepost_effects; expected a Python literal") from None
+    return effects
+
+
+def parse_functions(lines: Sequence[str]) -> Sequence[str]:
+    for line in lines:
+        if not _is_dotted_path(line):
+            raise ConfigError(f"invalid entry {line!r} in fencepost_functions; expected a path such as shop.jobs.renew")
+    return lines
+
+
+def _is_dotted_path(text: str) -> bool:
+    names = text.split(".")
+    return len(names) > 1 and all(name.isidentifier() for name in names)

@@ -1,0 +1,76 @@
+"""What is recorded about a unit of work that a test has run. All of it can be pickled."""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.storage.sql.effects import Isolation
+from fencepost.web.data.redis_keys import InitialKeys
+from fencepost.web.data.schemas import PostgresSchema, Schema
+from fencepost.web.data.units import Delivery, Intent, UnitKind
+
+SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
+"""Almost any request may write these, and the last one to do so wins by design."""
+
+_ENDPOINT_WITH_OPERATION = re.compile(r"(\S+ /.*) \([^()]+\)")
+
+WITH_ERRORS = " with errors"
+"""Follows the status in the outline of a response whose body reports errors."""
+
+Value = str | bytes | int | float | None
+
+
+def without_operation(endpoint: str) -> str:
+    """Return ``POST /graphql`` for ``POST /graphql (pay)``. That is how release 0.6 names the endpoint."""
+    match = _ENDPOINT_WITH_OPERATION.fullmatch(endpoint)
+    return match[1] if match else endpoint
+
+
+class OrmName(StrEnum):
+    DJANGO = "Django"
+    SQLALCHEMY = "SQLAlchemy"
+
+
+class TableRows(NamedTuple):
+    columns: tuple[str, ...]
+    rows: Sequence[tuple[Value, ...]]
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The test's database as a request has found it, including what the test has not committed."""
+
+    tables: Mapping[str, TableRows]
+    schema: Schema = field(default_factory=PostgresSchema)
+    isolation: Isolation = Isolation.READ_COMMITTED
+    """That of a transaction which does not ask for another."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class RecordedUnit:
+    """A ``Unit`` that a test has run, and that has written to the database."""
+
+    kind: UnitKind = UnitKind.REQUEST
+    endpoint: str
+    test: str
+    """The node id of the test."""
+    ordinal: int = 1
+    """Its number among the requests of that test to the same endpoint."""
+    ordinal_at_route: int = 1
+    """The same, whatever their operations are."""
+    intent: Intent = Intent.WRITE
+    delivery: Delivery = field(default_factory=Delivery)
+    code: str
+    """That of its outcome in the test."""
+    orm: OrmName
+    snapshot: Snapshot
+    written_tables: frozenset[str] = frozenset()
+    """Those of the snapshot that its statements name, apart from sessions."""
+    redis_keys: InitialKeys = field(default_factory=dict)
+    """Those that it has used on a real server. A checkpoint has the keys of fakeredis in its own memory."""
+    invariants: tuple[str, ...] = ()
+    """The names of those that apply to its test."""
+    is_partner: bool = False
+    """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""

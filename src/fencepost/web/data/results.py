@@ -1,0 +1,191 @@
+"""The findings of a run, and what it has and has not examined."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
+from fencepost.web.data.rules import Rule
+
+
+@dataclass(frozen=True)
+class Exploration:
+    """How far one scenario was explored."""
+
+    scenario: Scenario
+    runs: int
+    """The number of schedules, or of crashes."""
+    is_complete: bool = True
+    preemption_bound: int | None = None
+    """If it is not complete: all schedules with up to this many preemptions were explored."""
+    covers_windows: bool = False
+    """Whether a switch was tried between each read and the write that follows it."""
+    has_polled: bool = False
+    """Whether a request was set aside in a loop, because it seemed to wait for the other one."""
+
+
+class Competition(StrEnum):
+    """A scenario that takes certain rows, or that the configuration may rule out. The values are public."""
+
+    TWO_USERS = "two_users"
+    LAST_ONE = "last_one"
+    OVERLAP = "overlap"
+    REDELIVERY = "redelivery"
+    EARLY_START = "early_start"
+
+
+class Skip(NamedTuple):
+    """A race that was not tried. Unlike an obstacle, this is normal: most requests use up no stock, for example."""
+
+    competition: Competition
+    reason: str
+
+
+@dataclass
+class EndpointResult:
+    """An endpoint that has written to the database, or whose method suggests that it does."""
+
+    writing_requests: int = 0
+    examined_requests: int = 0
+    explorations: list[Exploration] = field(default_factory=list)
+    obstacles: list[NotExamined] = field(default_factory=list)
+    """Why some or all of its requests were not examined, or not in every scenario."""
+    skips: set[Skip] = field(default_factory=set)
+    dismissals: Counter[Rule] = field(default_factory=Counter)
+    """How many of its outcomes that no serial order explains each rule has dismissed."""
+    writes_sessions: bool = False
+    """Whether a request has written sessions and nothing else. That does not count as writing."""
+    test_to_accept: str = ""
+    """A test in which it has met an obstacle."""
+
+    @property
+    def is_examined(self) -> bool:
+        """It may be only partly, if it has obstacles."""
+        return bool(self.examined_requests or self.explorations)
+
+    def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
+        """Return the obstacles that keep a run from passing, as long as the user has not accepted them."""
+        tolerated = {Tolerance.ALWAYS, Tolerance.IF_EXAMINED} if self.is_examined else {Tolerance.ALWAYS}
+        blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
+        return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
+
+    def add(self, other: "EndpointResult") -> None:
+        self.writing_requests += other.writing_requests
+        self.examined_requests += other.examined_requests
+        self.writes_sessions |= other.writes_sessions
+        self.explorations += other.explorations
+        self.skips |= other.skips
+        self.dismissals += other.dismissals
+        self.test_to_accept = self.test_to_accept or other.test_to_accept
+        for obstacle in other.obstacles:
+            self.add_obstacle(obstacle)
+
+    def add_obstacle(self, obstacle: NotExamined) -> None:
+        if str(obstacle) not in map(str, self.obstacles):
+            self.obstacles.append(obstacle.with_traceback(None))
+
+
+@dataclass
+class Edits:
+    """What ``--fencepost-changed`` has seen."""
+
+    functions: set[str] = field(default_factory=set)
+    """Those that differ from the revision, as ``file::function``."""
+    reached: set[str] = field(default_factory=set)
+    """Those of them that a test with a writing request has run."""
+    unaffected: set[str] = field(default_factory=set)
+    """The endpoints with a writing request whose test cannot reach any."""
+    reasons_for_all: set[str] = field(default_factory=set)
+    """If there are any, requests were examined whatever they ran."""
+
+    def add(self, other: "Edits") -> None:
+        self.functions |= other.functions
+        self.reached |= other.reached
+        self.unaffected |= other.unaffected
+        self.reasons_for_all |= other.reasons_for_all
+
+
+Pair = tuple[str, ...]
+"""Two endpoints in alphabetical order, or one with two payloads."""
+
+
+def pair_of(*endpoints: str) -> Pair:
+    return tuple(sorted(set(endpoints)))
+
+
+@dataclass
+class Pairs:
+    """What has become of the different requests whose footprints conflict."""
+
+    raced: set[Pair] = field(default_factory=set)
+    unstaged: dict[Pair, str] = field(default_factory=dict)
+    """Each with the reason. None of them has been raced in a later attempt."""
+    left_out: set[Pair] = field(default_factory=set)
+    """For the budget, or because too many requests came between the two."""
+
+    def add(self, other: "Pairs") -> None:
+        self.raced |= other.raced
+        self.unstaged = {pair: why for pair, why in (other.unstaged | self.unstaged).items() if pair not in self.raced}
+        self.left_out |= other.left_out
+
+
+@dataclass
+class Results:
+    """Those of one process, of one test, or of the whole run."""
+
+    requests: int = 0
+    endpoints: dict[str, EndpointResult] = field(default_factory=dict)
+    findings: list[Finding] = field(default_factory=list)
+    """Several may have the same cause."""
+    caveats: set[str] = field(default_factory=set)
+    """Sentences about the run as a whole, such as how the copy may differ from the production database."""
+    unfinished: int = 0
+    """How many requests, or pairs of them, were not examined to the end when the run was interrupted or out of time."""
+    is_out_of_time: bool = False
+    failures: list[str] = field(default_factory=list)
+    """Failures of Fencepost itself that concern no single endpoint."""
+    has_deselected_tests: bool = False
+    has_failed_tests: bool = False
+    excluded: set[str] = field(default_factory=set)
+    """The endpoints that the user does not want examined. They are not among the others."""
+    edits: Edits = field(default_factory=Edits)
+    pairs: Pairs = field(default_factory=Pairs)
+    checked_invariants: set[str] = field(default_factory=set)
+    excused_invariants: dict[str, str] = field(default_factory=dict)
+    """Those that fail for some request even without a race or a crash, each with an example."""
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.unfinished and not self.failures
+
+    @property
+    def has_examined(self) -> bool:
+        return any(endpoint.is_examined for endpoint in self.endpoints.values())
+
+    def endpoint(self, name: str) -> EndpointResult:
+        return self.endpoints.setdefault(name, EndpointResult())
+
+    def attribute_to(self, test: str) -> None:
+        """Take note that these are the results of one test."""
+        for endpoint in self.endpoints.values():
+            if endpoint.obstacles:
+                endpoint.test_to_accept = test
+
+    def add(self, other: "Results") -> None:
+        self.requests += other.requests
+        for name, result in other.endpoints.items():
+            self.endpoint(name).add(result)
+        self.findings += other.findings
+        self.caveats |= other.caveats
+        self.unfinished += other.unfinished
+        self.is_out_of_time |= other.is_out_of_time
+        self.failures += [failure for failure in other.failures if failure not in self.failures]
+        self.has_deselected_tests |= other.has_deselected_tests
+        self.has_failed_tests |= other.has_failed_tests
+        self.excluded |= other.excluded
+        self.edits.add(other.edits)
+        self.pairs.add(other.pairs)
+        self.checked_invariants |= other.checked_invariants
+        self.excused_invariants = other.excused_invariants | self.excused_invariants

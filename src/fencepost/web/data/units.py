@@ -1,0 +1,191 @@
+"""The unit of work: an HTTP request, a task, a command, or a function that the user has named.
+
+An adapter watches the tests for one sort of unit, and says in the terms of this module how it has ended and how
+production may run it. ``frameworks`` has the adapters for HTTP, and ``tasks`` has the others. Nothing else knows what
+a status code is, or a worker. Since most units are requests, the rest of the plugin speaks of a *request* for any of
+them, and calls its name an *endpoint*.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from enum import Enum, StrEnum, auto
+from typing import Protocol
+
+from fencepost.program.call_sites import CallStack
+
+
+class UnitKind(StrEnum):
+    """Except for a request, the value is the first word of the name of a unit."""
+
+    REQUEST = "request"
+    TASK = "task"
+    COMMAND = "command"
+    FUNCTION = "function"
+
+    @property
+    def noun(self) -> str:
+        """For one execution."""
+        return "request" if self is UnitKind.REQUEST else "run"
+
+    @property
+    def has_caller(self) -> bool:
+        """Whether somebody acts on the answer."""
+        return self in (UnitKind.REQUEST, UnitKind.FUNCTION)
+
+
+class Intent(Enum):
+    READ = auto()
+    """Any client may repeat it, and what it writes is mostly a cache or a statistic."""
+    WRITE = auto()
+    DELETE = auto()
+
+
+class Ending(Enum):
+    ACCEPTED = auto()
+    REFUSED = auto()
+    """The application has said no."""
+    FAILED = auto()
+    """It has not said anything on purpose."""
+
+
+class Reason(Enum):
+    """Why a unit has not done its work, if its answer says so."""
+
+    TOO_LATE = auto()
+    UNCHANGED = auto()
+    LOGGED_OUT = auto()
+    POSTPONED = auto()
+    """Its queue is going to run it again."""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    ending: Ending
+    code: str
+    """A replay must have that of its test. It is only ever compared and shown."""
+    detail: str = ""
+    """Follows the code, as the target of a redirect does."""
+    verb: str = ""
+    """Precedes the code in a sentence."""
+    reason: Reason | None = None
+    is_redirect: bool = False
+    body: str = field(default="", repr=False)
+    """What the caller gets, if that is text."""
+    is_json: bool = False
+    query: str = field(default="", repr=False)
+    """That of a redirect."""
+    error: str = ""
+    """The exception that the application did not handle, if any."""
+    error_stack: CallStack = ()
+
+    @property
+    def outline(self) -> str:
+        """What tells an accepted unit from a refused one, unless only the body does."""
+        return self.code + self.detail
+
+    @property
+    def has_failed(self) -> bool:
+        return self.ending is Ending.FAILED
+
+    def says(self, text: str) -> str:
+        """Return a predicate for its code or its outline, such as "responds 302"."""
+        return f"{self.verb} {text}".lstrip()
+
+
+class Retry(Enum):
+    """When a unit is run again although it has not finished."""
+
+    NEVER = auto()
+    BY_USER = auto()
+    """After a crash. If it had done all of its work by then, the retry counts as a second one."""
+    AFTER_KILL = auto()
+    """The queue delivers it again until a worker has acknowledged it. Its work must still be done only once."""
+    AFTER_EXCEPTION = auto()
+    """Likewise, but only if it raises an exception, of whatever type."""
+
+    @property
+    def is_automatic(self) -> bool:
+        return self in (Retry.AFTER_KILL, Retry.AFTER_EXCEPTION)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Delivery:
+    """How production may run a unit. Each rule is a sentence that says why, unless that goes without saying."""
+
+    may_overlap: bool = True
+    overlap_rule: str = ""
+    retry: Retry = Retry.BY_USER
+    retry_rule: str = ""
+    """Why it is run again after its process was killed, or why not."""
+
+
+@dataclass(frozen=True)
+class Message:
+    """A task in its queue."""
+
+    id: str
+    changes: Mapping[str, bytes] = field(default_factory=dict)
+    """The pickled values that differ from those of the recorded call, under names that the adapter chooses."""
+    is_delayed: bool = False
+
+
+class Broker(Protocol):
+    """Holds the messages of one task outside of the process that runs it."""
+
+    def take(self) -> Sequence[Message]:
+        """Return those that a crash has left, if any."""
+
+    def keep(self, messages: Sequence[Message]) -> None:
+        """Take note of those that remain if this process dies."""
+
+    def wait_for_retry(self, messages: Sequence[Message], *, is_delayed: bool) -> None:
+        """Take note of those that an attempt has left, and return when the first one is due."""
+
+
+@dataclass(frozen=True)
+class Production:
+    """What a replay must do as in production, and unlike its test."""
+
+    settings: Mapping[str, object]
+    commit_injected: Callable[[], Awaitable[None]]
+    """For a framework whose tests replace the dependency that commits."""
+    broker: Broker | None = None
+
+
+class Unit(Protocol):
+    """One that the application is about to run. Its name, intent and outcome are known once it has."""
+
+    @property
+    def kind(self) -> UnitKind: ...
+
+    @property
+    def endpoint(self) -> str:
+        """Such as ``POST /orders/<id>/pay``, ``POST /graphql (pay)`` or ``task shop.tasks.charge``."""
+
+    @property
+    def intent(self) -> Intent: ...
+
+    @property
+    def is_expected_to_write(self) -> bool:
+        """Whether to tell the user if it does not."""
+
+    @property
+    def delivery(self) -> Delivery: ...
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """That of the test, without a body. None if an exception has reached the test."""
+
+    def replay(self, production: Production) -> Outcome:
+        """Run it. This is called in a fork that was made before the application saw it."""
+
+    def failure(self, error: BaseException) -> Outcome:
+        """Return its outcome if ``replay`` raises this exception."""
+
+    def application_context(self) -> AbstractContextManager[object]:
+        """Return the context that other code needs in order to use the application's ORM."""
+
+
+Record = Callable[[Unit], AbstractContextManager[None]]
+"""An adapter lets the application run each unit within this context."""

@@ -1,0 +1,238 @@
+"""Takes one request through all scenarios, or races two different requests.
+
+That is done in stages, between which the examiner turns to other requests. The copy then has other rows, so a stage
+never ends within the context of a testbed.
+"""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from fencepost.base.errors import ConfigError
+from fencepost.races.secrets import Secrets
+from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
+from fencepost.schedules.participant import STALL_TIMEOUT_S
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.footprints import Footprint
+from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
+from fencepost.web.data.options import Options
+from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
+from fencepost.web.data.units import Retry, UnitKind
+from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.database.copies import Copy
+from fencepost.web.execution.preparation import (
+    omission_of,
+    resuming,
+    usual_testbed,
+    wrong_types_of,
+)
+from fencepost.web.execution.replayer import Replayer
+from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.explanation.diagnostics import explain_crash, explain_early_start, explain_race, with_note_on_rows
+from fencepost.web.explanation.regression_tests.writer import Participants, Writer
+from fencepost.web.scenarios.crashes import explore_crashes
+from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
+from fencepost.web.scenarios.followers import Followers
+from fencepost.web.scenarios.pairs.staging import staged
+from fencepost.web.scenarios.pairs.survey import footprint_of
+from fencepost.web.scenarios.races import HarmfulRace, RequestRace
+from fencepost.web.scenarios.rivals.contentions import Contention, UnfitContention, prepared_contention
+from fencepost.web.scenarios.rivals.worklist import Worklist
+
+FIRST_SCHEDULES = 3
+"""How many schedules a request gets before the others have had theirs."""
+
+
+class Examination:
+    """Adds to ``results`` as it goes, so that they keep what was found before an obstacle."""
+
+    def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
+        self.footprint: Footprint | None = None
+        """That of the request, once its first stage has ended."""
+        self._copy = copy
+        self._options = options
+        self._results = results
+        self._followers = followers
+        self._tests = Writer(copy, options, results)
+
+    def examine(self, replayer: Replayer) -> Iterator[None]:
+        """Yield between the stages."""
+        part = ActorPart(replayer)
+        participants = Participants([part, part], replayer)
+        result = self._result_of(part)
+        recording = replayer.recording
+        delivery = self._options.declarations.delivery_of(recording)
+        race = None
+        with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
+            self._note_shortcomings(part, once)
+            self.footprint = footprint_of(once)
+            if delivery.may_overlap:
+                race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+                self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
+            else:
+                result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
+                self._calibrate(testbed, part, once)
+        result.examined_requests += 1
+        yield
+
+        with resuming(self._copy, testbed):
+            if race and not race.is_finished:
+                result.explorations.pop()  # that of the first stage, which the next one includes
+                self._report(self._explore(race, part), race.scenario, participants)
+            self._crash(testbed, part, once, race.baseline.serial[0] if race else testbed.run(part, part))
+            for task in early_tasks(once):
+                self._start_early(part, once, task)
+
+        if race is None or recording.kind is not UnitKind.REQUEST:  # only a request has a user
+            return
+        worklist = Worklist(race.baseline, race.found)
+        for contention in worklist.contentions():
+            yield
+            with self._noting_obstacle(part):
+                self._compete(part, contention, worklist)
+        result.skips |= worklist.skips
+        result.dismissals += worklist.dismissals
+
+    def survey(self, replayer: Replayer) -> Footprint:
+        with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (_, once):
+            return footprint_of(once)
+
+    def examine_pair(self, first: Replayer, second: Replayer) -> None:
+        """Raise ``Unstaged`` if they cannot be raced."""
+        declarations = self._options.declarations
+        delivery = declarations.delivery_of(first.recording)
+        if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:
+            raise Unstaged(delivery.overlap_rule)
+        with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as stage:
+            race = self._race(stage.testbed, stage.parts, stage.alone, Scenario.PAIR)
+            participants = Participants(stage.parts, stage.parts[stage.host].replayer, is_aligned=stage.is_aligned)
+            examined = next(part for part in stage.parts if not part.replayer.recording.is_partner)
+            self._report(self._explore(race, examined), race.scenario, participants)
+        self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
+
+    def _result_of(self, part: ActorPart) -> EndpointResult:
+        return self._results.endpoint(part.replayer.recording.endpoint)
+
+    def _note_shortcomings(self, part: ActorPart, once: RequestRun) -> None:
+        testbed = once.testbed
+        columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
+        self._results.caveats.update(testbed.declarations.unmatched(columns))
+        for name in once.results[0].mocked_locks:
+            caveat = f"a test has mocked the lock {name}, so the races behind it are only notes; let it use a real one"
+            self._results.caveats.add(caveat)
+        if omission := omission_of(once, part):
+            self._add_obstacle(part, omission)
+        if wrong_types := wrong_types_of(once, self._copy):
+            self._add_obstacle(part, wrong_types)
+
+    def _calibrate(self, testbed: Testbed, part: ActorPart, once: RequestRun) -> None:
+        """Learn what a race would have learned from its serial orders."""
+        twice = testbed.run(part, part)
+        testbed.learn(twice, testbed.run_anew(part, part))
+        testbed.excuse_invariants(part, [once, twice])
+        self._note_invariants(part, testbed)
+
+    def _note_invariants(self, part: ActorPart, testbed: Testbed) -> None:
+        recording = part.replayer.recording
+        self._results.checked_invariants.update(set(recording.invariants) - testbed.excused.keys())
+        for name, complaint in testbed.excused.items():
+            secrets = Secrets.of(testbed.seed, [])
+            rows = "with rows that were changed for a race, " if testbed.contended else ""
+            example = secrets.conceal(f"in {recording.test}, {rows}it {complaint}")
+            self._results.excused_invariants.setdefault(name, example)
+
+    @contextlib.contextmanager
+    def _noting_obstacle(self, part: ActorPart) -> Iterator[None]:
+        """Let the other scenarios run if this one cannot. It must be the last on its testbed, which restores rows."""
+        try:
+            yield
+        except (NotExamined, Inconclusive) as error:
+            self._add_obstacle(part, as_obstacle(error))
+
+    def _add_obstacle(self, part: ActorPart, obstacle: NotExamined) -> None:
+        self._result_of(part).add_obstacle(obstacle)
+        self._results.attribute_to(part.replayer.recording.test)
+
+    def _compete(self, part: ActorPart, contention: Contention, worklist: Worklist) -> None:
+        """Let two users make the request, or let there be enough for only one request."""
+        try:
+            with prepared_contention(self._copy, part, contention) as prepared:
+                if worklist.admits(contention, prepared):
+                    races = self._explore(self._race(*prepared, contention.scenario), part)
+                    participants = Participants(prepared.parts, part.replayer, contention)
+                    self._report(worklist.record(contention, races), contention.scenario, participants)
+        except UnfitContention as reason:
+            if contention.scarcity is None:
+                worklist.skip(contention, str(reason))
+            if not contention.is_guess:
+                self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
+
+    def _race(
+        self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario
+    ) -> RequestRace:
+        race = RequestRace(testbed, parts, alone, scenario, self._options.budget, self._followers)
+        self._note_invariants(parts[0], testbed)
+        return race
+
+    def _explore(self, race: RequestRace, part: ActorPart, limit: int | None = None) -> list[HarmfulRace]:
+        found = race.explore(limit)
+        self._add_exploration(race.testbed, part, race.exploration)
+        return found
+
+    def _add_exploration(self, testbed: Testbed, part: ActorPart, exploration: Exploration) -> None:
+        result = self._result_of(part)
+        result.explorations.append(exploration)
+        result.dismissals += testbed.dismissals
+        testbed.dismissals.clear()
+        while testbed.obstacles:
+            self._add_obstacle(part, as_obstacle(testbed.obstacles.pop(0)))
+
+    def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
+        for race in races:
+            finding = explain_race(race, scenario, participants.parts)
+            if participants.contention:
+                finding = participants.contention.annotated(finding)
+            if participants.is_aligned:
+                finding = with_note_on_rows(finding, participants.parts, participants.origin)
+            self._results.findings.append(self._tests.for_race(finding, race, participants))
+
+    def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
+        recording = part.replayer.recording
+        delivery = recording.delivery
+        if delivery.retry in (Retry.NEVER, Retry.AFTER_EXCEPTION):
+            self._result_of(part).skips.add(Skip(Competition.REDELIVERY, delivery.retry_rule))
+        if delivery.retry is Retry.NEVER:
+            return
+        found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total, self._followers)
+        self._add_exploration(testbed, part, exploration)
+        self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
+
+    def _start_early(self, part: ActorPart, once: RequestRun, task: EarlyTask) -> None:
+        testbed = once.testbed
+        try:
+            start = start_early(part, once, task)
+        except InternalFailure:
+            raise
+        except (NotExamined, Inconclusive) as error:  # the request itself has been examined in full
+            testbed.recover([part])
+            reason = once.secrets.conceal(f"the task {task.queued.name} {as_obstacle(error)}")
+            self._result_of(part).skips.add(Skip(Competition.EARLY_START, reason))
+            return
+        exploration = Exploration(Scenario.EARLY_START, start.schedules, is_complete=False, covers_windows=True)
+        self._add_exploration(testbed, part, exploration)
+        if start.race is not None:
+            finding = explain_early_start(start.race, task, part.replayer.recording)
+            self._results.findings.append(self._tests.for_early_start(finding, start.race, task))
+
+
+def as_obstacle(error: Exception) -> NotExamined:
+    match error:
+        case NotExamined():
+            return error
+        case Diverged():
+            return NotExamined("behaves differently each time that it is replayed")
+        case Stalled():
+            return Aborted(f"makes no progress for {STALL_TIMEOUT_S:g} s when it is replayed")
+        case Inconclusive() | ConfigError():
+            return NotExamined(f"cannot be explored ({error})")
+        case _:
+            return InternalFailure.of(error)

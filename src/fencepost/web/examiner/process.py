@@ -1,0 +1,133 @@
+"""The process that runs the stages of jobs, one after the other."""
+
+import contextlib
+import signal
+import sys
+import tempfile
+from collections.abc import Generator, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.orphans import end_with_parent
+from fencepost.base.text import add_secret
+from fencepost.races.secrets import Secrets
+from fencepost.sandbox import kernel
+from fencepost.storage.files.directory import remove_tree
+from fencepost.storage.postgres.connection import Client, QueryFailed
+from fencepost.storage.postgres.server import Server
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Abandon, Advance, Job, JobState
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.options import Options
+from fencepost.web.data.production_settings import add_secret_settings
+from fencepost.web.data.results import Results
+from fencepost.web.examiner.examination import Examination, as_obstacle
+from fencepost.web.execution.database.copies import Copies
+from fencepost.web.execution.replayer import Replayer
+from fencepost.web.execution.workspace import Workspace
+from fencepost.web.scenarios.followers import Followers
+
+
+@dataclass(frozen=True)
+class Examiner:
+    server: Server
+    directory: Path
+    options: Options
+
+    def serve(self, channel: Channel) -> None:
+        """Raise ``EOFError`` when the channel is closed."""
+        add_secret(self.server.url.password)
+        add_secret_settings(self.options.settings)
+        jobs: dict[int, Generator[JobState]] = {}
+        with contextlib.closing(Copies(self.server, self.directory)) as copies:
+            while True:
+                message, checkpoints = channel.receive_with_attachments()
+                state = None
+                if isinstance(message, Advance) and message.job is not None:
+                    jobs[message.number] = self.examine(message.job, checkpoints, copies)
+                if message.number in jobs:
+                    state = None if isinstance(message, Abandon) else next(jobs[message.number])
+                    if state is None or state.is_finished:
+                        jobs.pop(message.number).close()
+                channel.send(state)
+
+    def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> Generator[JobState]:
+        """Yield after each stage. Closing this ends the checkpoints."""
+        state = JobState()
+        replayers = [Replayer(*each) for each in zip([*job.requests, *job.followers], checkpoints, strict=True)]
+        with contextlib.ExitStack() as resources:
+            scratch = tempfile.mkdtemp(dir=self.directory)
+            resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
+            for replayer in replayers:
+                resources.callback(replayer.close)
+            try:
+                for _ in self._stages(job, replayers, Workspace(copies, scratch, self.options), state):
+                    yield self._presentable(state, job)
+            except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
+                state.fail(job, as_obstacle(error))
+        state.is_finished = True
+        yield self._presentable(state, job)
+
+    def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
+        first, *others = replayers[: len(job.requests)]
+        copy = workspace.copy_for(first)
+        state.results.caveats.update(copy.caveats, kernel.caveats())
+        for replayer in (first, *others):
+            workspace.prepare(replayer, copy)
+        followers = Followers(replayers[len(job.requests) :], lambda replayer: workspace.prepare(replayer, copy))
+        examination = Examination(copy, self.options, state.results, followers)
+        if others:
+            examination.examine_pair(first, *others)
+            state.is_examined = True
+            return
+        if job.is_survey:
+            state.footprint = examination.survey(first)
+            return  # it does not count as examined, so that a few more payloads get a turn
+        for _ in examination.examine(first):
+            state.is_examined = True
+            state.footprint = examination.footprint
+            yield
+            workspace.copy_for(first)  # another job may have chosen another isolation level
+
+    def _presentable(self, state: JobState, job: Job) -> JobState:
+        if state.results.pairs.unstaged or any(endpoint.obstacles for endpoint in state.results.endpoints.values()):
+            _conceal_secrets(state.results, job)
+            if outage := self._outage():
+                _blame_server(state.results, outage)
+        return state
+
+    def _outage(self) -> str | None:
+        """Return why the server cannot be reached, if so."""
+        with contextlib.closing(Client(self.server.connect)) as client:
+            try:
+                client.query("SELECT 1")
+            except (QueryFailed, ConfigError) as error:
+                return str(error)
+        return None
+
+
+def _conceal_secrets(results: Results, job: Job) -> None:
+    """An obstacle may quote an error, and that a row."""
+    snapshots = [recording.snapshot for recording in job.requests]
+    secrets = Secrets((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
+    for endpoint in results.endpoints.values():
+        for obstacle in endpoint.obstacles:
+            obstacle.args = (secrets.conceal(str(obstacle)),)
+    unstaged = results.pairs.unstaged
+    unstaged.update({pair: secrets.conceal(reason) for pair, reason in unstaged.items()})
+
+
+def _blame_server(results: Results, outage: str) -> None:
+    """Without a server, each request fails for what looks like a reason of its own, and the run might pass."""
+    results.failures.append(f"cannot reach the PostgreSQL server on which requests are replayed ({outage})")
+    for endpoint in results.endpoints.values():
+        if endpoint.obstacles:
+            endpoint.obstacles = [NotExamined("cannot be replayed without the PostgreSQL server")]
+
+
+def main() -> None:
+    end_with_parent(signal.SIGKILL)
+    channel = Channel(int(sys.argv[1]))
+    with contextlib.suppress(EOFError):  # the service is done, or has found no server
+        Examiner(*channel.receive()).serve(channel)

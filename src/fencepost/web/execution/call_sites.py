@@ -1,0 +1,74 @@
+"""Tells from the source what a line on the stack of a step does."""
+
+import ast
+import functools
+import linecache
+from collections.abc import Iterator
+
+from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
+
+_MODEL_METHODS = ("save", "delete")
+"""Those through which Django writes each instance."""
+
+
+def without_overrides(stack: CallStack) -> CallStack:
+    """Leave out the overrides of a model's methods through which a write passes, and the libraries that they call."""
+    overrides = [index for index, site in enumerate(stack) if is_model_override(site)]
+    own = [index for index, site in enumerate(stack) if not is_in_library(site) and index not in overrides]
+    passed = [index for index in overrides if not own or index < own[0]]
+    return stack[passed[-1] + 1 :] if passed else stack
+
+
+def is_in_library(site: CallSite) -> bool:
+    return INSTALLED_PACKAGES in site.path
+
+
+def hands_on(site: CallSite) -> bool:
+    """Return whether a line calls a function that it was given, or passes on whatever arguments it was given."""
+    for call, parameters in _calls_at(site):
+        forwarded = [each.value for each in call.args if isinstance(each, ast.Starred)]
+        if any(isinstance(each, ast.Name) and each.id in parameters for each in [call.func, *forwarded]):
+            return True
+    return False
+
+
+def is_model_override(site: CallSite) -> bool:
+    name = name_of(site)
+    if name not in _MODEL_METHODS:
+        return False
+    for call, _ in _calls_at(site):
+        match call:
+            case ast.Call(func=ast.Attribute(value=ast.Call(func=ast.Name(id="super")), attr=called)):
+                return called == name
+            case ast.Call(func=ast.Attribute(attr=called), args=[ast.Name(id="self"), *_]) if called == name:
+                return True
+    return False
+
+
+def name_of(site: CallSite) -> str:
+    return site.function.rpartition(".")[2]
+
+
+def names_called(site: CallSite) -> set[str]:
+    return {ast.unparse(call.func).rpartition(".")[2] for call, _ in _calls_at(site)}
+
+
+@functools.lru_cache(maxsize=1024)
+def _calls_at(site: CallSite) -> tuple[tuple[ast.Call, frozenset[str]], ...]:
+    """Return the calls on a line, each with the parameters of the functions around it."""
+    try:
+        module = ast.parse("".join(linecache.getlines(site.path)))
+    except (SyntaxError, ValueError):  # the lines of a template have the path of its file
+        return ()
+    return tuple(_calls_within(module, site.line, frozenset()))
+
+
+def _calls_within(node: ast.AST, line: int, parameters: frozenset[str]) -> Iterator[tuple[ast.Call, frozenset[str]]]:
+    if isinstance(node, ast.stmt | ast.expr) and not node.lineno <= line <= (node.end_lineno or node.lineno):
+        return
+    if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda):
+        parameters |= {each.arg for each in ast.walk(node.args) if isinstance(each, ast.arg)}
+    if isinstance(node, ast.Call):
+        yield node, parameters
+    for child in ast.iter_child_nodes(node):
+        yield from _calls_within(child, line, parameters)

@@ -1,0 +1,139 @@
+"""Describes what an execution has done to the rows, cell by cell, and without sessions."""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from fencepost.base.values import TIMESTAMP
+from fencepost.races.normalization import MaskedRow, State
+from fencepost.storage.sql.catalog import Catalog, Table
+from fencepost.web.data.recordings import SESSION_TABLES
+
+TIME = "<time>"
+NULL = "NULL"
+NUMBER = re.compile(r"-?\d+(\.\d+)?")
+
+_TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
+_RANDOM = re.compile(r"<new>|<volatile>")
+_STRING = re.compile(r"'(?:[^']|'')*'")
+_SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
+_ASSIGNED = re.compile(r'(\w+)"?\s*=')
+
+
+class ChangeType(StrEnum):
+    INSERT = "insert"
+    UPDATE = "update"
+    DELETE = "delete"
+
+
+@dataclass(frozen=True, order=True)
+class Change:
+    """A new row, a deleted row, or a changed cell."""
+
+    verb: ChangeType
+    table: str
+    row: str = ""
+    """The key of an existing row, such as ``id=1``."""
+    column: str = ""
+    before: str = ""
+    after: str = ""
+    """For a new row, all of its values."""
+    is_reference: bool = field(default=False, compare=False)
+    """Whether the column is part of a foreign key."""
+
+    @property
+    def cell(self) -> tuple[str, str, str]:
+        return self.table, self.row, self.column
+
+    @property
+    def is_numeric(self) -> bool:
+        return self.verb is ChangeType.UPDATE and not self.is_reference and bool(NUMBER.fullmatch(self.after))
+
+    @property
+    def is_timestamp(self) -> bool:
+        return self.verb is ChangeType.UPDATE and self.after == TIME
+
+    @property
+    def is_random(self) -> bool:
+        """Whether the new value differs in each run, as a token or a salted hash does."""
+        return not self.is_reference and is_random(self.after)
+
+
+Changes = Counter[Change]
+
+
+def changes_of(state: State, catalog: Catalog) -> Changes:
+    """A time counts only by whether it is set."""
+    changes: Changes = Counter()
+    for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
+        added = [cells_of(row) for row in state.added.elements() if row.table == name]
+        removed = [cells_of(row) for row in state.removed.elements() if row.table == name]
+        changes.update(_table_changes(name, catalog.tables[name], added, removed))
+    return changes
+
+
+def inserted_tables(changes: Changes) -> Counter[str]:
+    return Counter(change.table for change in changes.elements() if change.verb is ChangeType.INSERT)
+
+
+def without_values(changes: Changes) -> Changes:
+    return Counter(Change(change.verb, *change.cell) for change in changes.elements())
+
+
+def without_times(changes: Changes) -> Changes:
+    return Counter(change for change in changes.elements() if not change.is_timestamp)
+
+
+def distance(one: Changes, other: Changes) -> int:
+    return ((one - other) + (other - one)).total()
+
+
+def assigned_columns(sql: str) -> set[str]:
+    """Return the names of those to which an UPDATE or an upsert assigns."""
+    return {name for clause in _SET_CLAUSE.findall(_STRING.sub("''", sql)) for name in _ASSIGNED.findall(clause)}
+
+
+def is_random(text: str) -> bool:
+    return bool(_RANDOM.search(text))
+
+
+def name_of_row(cells: Mapping[str, str], key: Iterable[str]) -> str:
+    """Return it as in ``Change.row``."""
+    return _describe((column, cells.get(column, "")) for column in key)
+
+
+def cells_of(row: MaskedRow) -> dict[str, str]:
+    return {path: _TIME.sub(TIME, text) for path, text in row.cells}
+
+
+def row_key(table: Table) -> tuple[str, ...]:
+    """Return the unique key that comes first in the table, which is nearly always the primary key."""
+    columns = table.stored_columns
+    keys = [key.columns for key in table.unique_keys if key.is_exact and set(key.columns) <= set(columns)]
+    return min(keys, key=lambda key: (key != ("id",), columns.index(key[0])), default=columns)
+
+
+def _table_changes(
+    name: str, table: Table, added: list[dict[str, str]], removed: Iterable[dict[str, str]]
+) -> Iterator[Change]:
+    key = row_key(table)
+    references = {column for each in table.foreign_keys for column in each.columns}
+    for old in removed:
+        row = name_of_row(old, key)
+        new = next((cells for cells in added if all(cells.get(column) == old.get(column) for column in key)), None)
+        if new is None:
+            yield Change(ChangeType.DELETE, name, row)
+            continue
+        added.remove(new)
+        for path in old.keys() | new.keys():
+            if old.get(path) != new.get(path):
+                yield Change(
+                    ChangeType.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references
+                )
+    yield from (Change(ChangeType.INSERT, name, after=_describe(cells.items())) for cells in added)
+
+
+def _describe(cells: Iterable[tuple[str, str]]) -> str:
+    return ", ".join(f"{path}={text}" for path, text in cells)

@@ -1,0 +1,252 @@
+"""A copy of the database with one set of rows, on which requests are replayed."""
+
+import contextlib
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import Self, cast
+
+from fencepost.findings.traces import EffectCall
+from fencepost.model.effects import EffectRules
+from fencepost.races.callbacks import Invariant
+from fencepost.races.executor import Executor
+from fencepost.races.normalization import Normalizer, State
+from fencepost.races.observations import Observation
+from fencepost.races.secrets import Secrets
+from fencepost.races.statements import Statement, statements_of
+from fencepost.schedules.executions import Execution, Inconclusive, Schedule
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.strategies import Chooser, replay
+from fencepost.schedules.threads import ThreadHost
+from fencepost.storage.database import Contents, Seed
+from fencepost.storage.sql.effects import Effects, Regions
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.options import Declarations
+from fencepost.web.data.recordings import SESSION_TABLES, TableRows
+from fencepost.web.data.rules import Rule
+from fencepost.web.execution.actors import ActorPart, Relay, Served, SharedState
+from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of
+from fencepost.web.execution.names import is_named_like_log
+from fencepost.web.replay.invariants import Violations
+from fencepost.web.replay.messages import Effect
+
+
+class Testbed:
+    """All runs on it begin with the same rows, so what it learns about volatile values holds for all of them."""
+
+    def __init__(self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations) -> None:
+        self.seed = seed
+        self.rows = rows
+        """What was loaded into the copy."""
+        self.declarations = declarations
+        self.normalizer = Normalizer(seed)
+        self.effect_rules = EffectRules()
+        self.contended: frozenset[str] = frozenset()
+        """If its rows were arranged so that two requests compete: the tables for which they do."""
+        self.obstacles: list[Exception] = []
+        """What has cut an exploration short, and is still to be reported."""
+        self.dismissals: Counter[Rule] = Counter()
+        """How many outcomes each rule has dismissed that are still to be reported."""
+        self.excused: dict[str, str] = {}
+        """The invariants that fail on these rows even without a race or a crash, each with its complaint."""
+        self._consulted: set[str] = set()
+        """The tables that a request reads before it inserts into them, if it does that at all."""
+        self._runs: dict[tuple[tuple[ActorPart, ...], Schedule], RequestRun] = {}
+
+    @contextlib.contextmanager
+    def executor(
+        self, parts: Sequence[ActorPart], invariant: Invariant | None = None, independence: Independence | None = None
+    ) -> Iterator[Executor]:
+        """Its methods raise ``NotExamined`` if a replay gives up."""
+        executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence())
+        try:
+            yield executor
+        finally:
+            for part in parts:
+                part.replayer.end_replays()  # one that hangs would keep its locks
+            executor.close()
+
+    @contextlib.contextmanager
+    def surviving_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
+        """Add to ``obstacles`` instead of raising, so that what other runs have shown is not lost."""
+        try:
+            yield
+        except (NotExamined, Inconclusive) as error:
+            self.obstacles.append(error)
+            self.recover(parts)
+
+    @contextlib.contextmanager
+    def ignoring_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
+        """For runs that could only have added to what is known."""
+        try:
+            yield
+        except (NotExamined, Inconclusive):
+            self.recover(parts)
+
+    def recover(self, parts: Sequence[ActorPart]) -> None:
+        """Go on after a run has raised an exception."""
+        for part in parts:
+            part.replayer.end_replays()
+        self.seed.restore(self.seed.contents)
+
+    def excuse_invariants(self, part: ActorPart, correct: Sequence["RequestRun"]) -> None:
+        """Take note of those that fail before any request, or after one of these runs."""
+        if part.replayer.recording.invariants:
+            with self.executor([ActorPart(part.replayer, checks_invariants=True)]) as executor:
+                self.excused |= RequestRun(self, executor.observe(replay(()))).results[0].violations
+            for run in correct:
+                self.excused |= run.violations
+
+    def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
+        """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated."""
+        if (parts, schedule) not in self._runs:
+            self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule)
+        return self._runs[parts, schedule]
+
+    def run_anew(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
+        """Like ``run``, but for seeing what differs from an earlier time."""
+        with self.executor(parts) as executor:
+            run = RequestRun(self, executor.observe(replay(schedule)))
+        if len(parts) == 1:  # what counts as a log must not change in the middle of a search
+            self._consulted |= _read_before_inserting(run.statements)
+        return run
+
+    def is_log(self, table: str) -> bool:
+        """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
+        return table not in self._consulted and is_named_like_log(self.seed.catalog.tables[table])
+
+    def learn(self, one: "RequestRun", other: "RequestRun") -> None:
+        """Take note of the values that differ between two runs of the same schedule."""
+        self.normalizer.learn(one.observation, other.observation)
+        for ours, theirs in zip(one.effect_calls, other.effect_calls, strict=True):
+            self.effect_rules.learn(ours, theirs)
+
+
+@dataclass(frozen=True)
+class RequestRun:
+    """An execution in the terms of requests."""
+
+    testbed: Testbed
+    observation: Observation
+    includes_logs: bool = False
+    """Whether ``changes`` has the new rows of the tables that seem to be logs."""
+
+    def with_logs(self) -> Self:
+        return replace(self, includes_logs=True)
+
+    @property
+    def execution(self) -> Execution:
+        return self.observation.execution
+
+    @cached_property
+    def results(self) -> list[Served]:
+        """In the order of the actors."""
+        outcomes = sorted(self.execution.outcomes.items())
+        return [cast("Served", outcome.value) for _, outcome in outcomes]
+
+    @property
+    def outlines(self) -> list[str]:
+        return [result.outline for result in self.results]
+
+    @property
+    def violations(self) -> Violations:
+        """Those of the invariants that hold without a race or a crash."""
+        return {name: text for name, text in self.observation.violations.items() if name not in self.testbed.excused}
+
+    @property
+    def effect_calls(self) -> list[list[EffectCall]]:
+        return [[effect.call for effect in result.effects] for result in self.results]
+
+    def effect_of(self, call: EffectCall) -> Effect:
+        return next(effect for result in self.results for effect in result.effects if effect.call == call)
+
+    @property
+    def state(self) -> State:
+        """Not cached, since the testbed may learn of further volatile values."""
+        return self.testbed.normalizer.state(self.observation, (), names_identifiers=False)
+
+    @property
+    def changes(self) -> Changes:
+        """Without sessions, and without what the user has declared not to matter."""
+        changes = changes_of(self.state, self.testbed.seed.catalog).elements()
+        return Counter(change for change in changes if not self._is_declared(change) and not self._is_logged(change))
+
+    @property
+    def declared_changes(self) -> Changes:
+        return Counter(filter(self._is_declared, changes_of(self.state, self.testbed.seed.catalog).elements()))
+
+    @property
+    def data_tables(self) -> set[str]:
+        """The tables in which anything has changed, even just a time, apart from sessions and logs."""
+        testbed = self.testbed
+        tables = self.observation.changed_tables - SESSION_TABLES
+        return {table for table in tables if not testbed.is_log(table) and not testbed.declarations.has_log(table)}
+
+    def _is_declared(self, change: Change) -> bool:
+        declarations = self.testbed.declarations
+        return declarations.has_log(change.table) or declarations.has_statistic(change.table, change.column)
+
+    def _is_logged(self, change: Change) -> bool:
+        return not self.includes_logs and change.verb is ChangeType.INSERT and self.testbed.is_log(change.table)
+
+    @cached_property
+    def secrets(self) -> Secrets:
+        return Secrets.of(self.testbed.seed, [self.observation])
+
+    @cached_property
+    def statements(self) -> list[Statement]:
+        """Those of all actors, in the order in which they began."""
+        found = [each for actor in self.execution.outcomes for each in statements_of(self.execution, actor)]
+        return sorted(found, key=lambda statement: statement.began)
+
+
+def queried_by(effects: Effects) -> Regions:
+    """Return what a statement reads. A write by itself is atomic, whatever condition it has."""
+    return effects.reads if effects.writes else effects.regions
+
+
+def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
+    read: set[str] = set()
+    inserted: set[str] = set()
+    for statement in statements:
+        effects = statement.effects
+        read |= {region.name for region in queried_by(effects)} - inserted
+        inserted |= {region.name for region in effects.inserts}
+    return read
+
+
+class _ReplayExecutor(Executor):
+    def __init__(
+        self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None, independence: Independence
+    ) -> None:
+        self._shared = SharedState()
+        self._first = parts[0]
+        self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
+        super().__init__(seed, self._thread_hosts, independence, invariant=invariant)
+
+    def close(self) -> None:
+        for host in self._thread_hosts:
+            host.close()
+
+    def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
+        self._shared = SharedState()
+        execution = super().run(choose, only, checks=checks)
+        for outcome in execution.outcomes.values():
+            if outcome.error is not None:  # that of the application is a response
+                raise outcome.error
+        return execution
+
+    def _checked(self, observation: Observation, changed: Contents) -> Observation:
+        observation = super()._checked(observation, changed)
+        has_failed = any(outcome.error for outcome in observation.execution.outcomes.values())
+        if has_failed or self._first.checks_invariants or not self._first.replayer.recording.invariants:
+            return observation
+        check = ActorPart(self._first.replayer, checks_invariants=True)
+        outcome = self._call("an invariant", partial(self._act, check), changed)
+        if outcome.error is not None:
+            raise outcome.error
+        return replace(observation, violations=cast("Served", outcome.value).violations)
+
+    def _act(self, part: ActorPart) -> Served:
+        return Relay(part, self._shared).run()

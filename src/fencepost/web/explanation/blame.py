@@ -1,0 +1,88 @@
+"""Finds the function that is responsible for two steps of a request, from their call stacks.
+
+That is the innermost function of the project which is on both stacks. There are three exceptions:
+
+- It only reads, and then *hands on* the request, as a decorator does that loads a row. Many views share it, so the
+  function that it calls is responsible.
+- No function of the project joins the steps, because a library calls the one and then the other: a dependency and a
+  view, or two hooks of a generic view. Then the outermost function that leads to the second step is responsible, or
+  else the one that leads to the first.
+- The project has no part in either step. Then the same rules apply to the functions of the libraries.
+
+An override of ``Model.save`` is on the stack of each write, so it is responsible only if it makes both steps itself.
+"""
+
+from collections.abc import Sequence
+from itertools import dropwhile
+from typing import NamedTuple
+
+from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.web.execution.call_sites import (
+    hands_on,
+    is_in_library,
+    is_model_override,
+    name_of,
+    names_called,
+    without_overrides,
+)
+
+
+class Lines(NamedTuple):
+    """The lines that lead to two steps. At least one of them is in the responsible function."""
+
+    first: CallSite | None
+    second: CallSite | None
+    responsible: CallSite
+    """One of the two. It is ``second`` if the function has both."""
+
+
+def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: bool) -> Lines | None:
+    """Return None if the stacks have no line that is specific to the steps."""
+    for in_libraries in (False, True):
+        ours, theirs = (_outermost_first(stack, in_libraries=in_libraries) for stack in (first, second))
+        if lines := _choose(ours, theirs, second, first_is_read=first_is_read):
+            return lines
+    return None
+
+
+def _outermost_first(stack: CallStack, *, in_libraries: bool) -> list[CallSite]:
+    return [site for site in reversed(stack) if is_in_library(site) == in_libraries]
+
+
+def _choose(
+    ours: Sequence[CallSite], theirs: Sequence[CallSite], second: CallStack, *, first_is_read: bool
+) -> Lines | None:
+    depth = _count_common_frames(ours, theirs)
+    specific = without_overrides(second)
+    to_first = _first_at_work([site for site in ours[depth:] if not is_model_override(site)])
+    to_second = _first_at_work([site for site in theirs[depth:] if site in specific])
+    if not depth:
+        responsible = to_second or to_first
+        return Lines(to_first, to_second, responsible) if responsible else None
+
+    one, other = ours[depth - 1], theirs[depth - 1]
+    if to_second is None:
+        return Lines(one, other, other)
+    if one == other and name_of(to_second) not in names_called(other):
+        return Lines(to_first or one, to_second, to_second)
+    callee = second[second.index(other) - 1]
+    if first_is_read and hands_on(other) and is_in_library(callee) == is_in_library(other):
+        return Lines(one, to_second, to_second)
+    return Lines(one, other, other)
+
+
+def _count_common_frames(ours: Sequence[CallSite], theirs: Sequence[CallSite]) -> int:
+    """Two calls from different lines have different frames, even if they call the same function."""
+    depth = 0
+    for one, other in zip(ours, theirs, strict=False):
+        if (one.path, one.function) != (other.path, other.function):
+            break
+        depth += 1
+        if one.line != other.line:
+            break
+    return depth
+
+
+def _first_at_work(sites: Sequence[CallSite]) -> CallSite | None:
+    """Skip the decorators of a function."""
+    return next(dropwhile(hands_on, sites), sites[-1] if sites else None)

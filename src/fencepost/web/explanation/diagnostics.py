@@ -1,0 +1,314 @@
+"""Puts a harmful race or crash into words."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.base.text import counted, one_line
+from fencepost.findings.diagnostics import Diagnostic, Difference
+from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
+from fencepost.program.call_sites import INSTALLED_PACKAGES
+from fencepost.races.anomalies import Conclusion, conclude
+from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.secrets import Secrets
+from fencepost.races.statements import Statement
+from fencepost.web.data.findings import Finding, FormerIdentity, Scenario
+from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
+from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import Delivery, Retry, UnitKind
+from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.changes import ChangeType, inserted_tables
+from fencepost.web.execution.replayer import Replayer
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.advice import (
+    advice_for_crash,
+    advice_for_early_start,
+    advice_for_failure,
+    advice_for_race,
+)
+from fencepost.web.explanation.headlines import (
+    actors_of_race,
+    headline_of_crash,
+    headline_of_early_start,
+    headline_of_race,
+)
+from fencepost.web.explanation.places import (
+    Place,
+    ReadWindow,
+    find_window,
+    first_write,
+    place_of_crash,
+    place_of_deadlock,
+    place_of_early_start,
+    place_of_race,
+    steps_around,
+)
+from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence, race_evidence
+from fencepost.web.scenarios.crashes import HarmfulCrash
+from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
+from fencepost.web.scenarios.races import HarmfulRace
+from fencepost.web.triage.failures import failure_of
+from fencepost.web.triage.harm import Harm
+
+# A request that fails has told its client, so it has not swallowed the error.
+_UNHELPFUL = frozenset({Anomaly.UNKNOWN, Anomaly.SWALLOWED_ERROR})
+_AFTER_STALE_CHECK = (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE, Symptom.DUPLICATE_ROWS)
+_EFFECT_KINDS = {
+    Symptom.EFFECT_TWICE: Kind.DUPLICATE_EFFECT,
+    Symptom.MAIL_TWICE: Kind.DUPLICATE_EFFECT,
+    Symptom.EFFECT_BEFORE_COMMIT: Kind.ORPHANED_EFFECT,
+    Symptom.EFFECT_LOST: Kind.LOST_EFFECT,
+}
+
+
+def conclude_race(
+    run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None, window: ReadWindow | None = None
+) -> Conclusion:
+    """A request may race on many tables. Explain only what has happened to those that bear on the harm."""
+    relevant: set[str] = set()
+    if harm and harm.symptom is Symptom.LOST_UPDATE:
+        relevant = {harm.subject}
+    elif harm and window and harm.symptom in _AFTER_STALE_CHECK:
+        relevant = {harm.subject, *window.read.effects.tables}
+
+    def matters(statement: Statement) -> bool:
+        tables = statement.effects.tables
+        return bool(tables & relevant) if relevant else tables.isdisjoint(SESSION_TABLES)
+
+    verdict = Verdict(Problem.NOT_SERIALIZABLE)
+    refused = [each for each in run.statements if each.response.refusal and matters(each)]
+    if harm and harm.symptom is Symptom.SERVER_ERROR and refused and (reason := refused[-1].response.refusal):
+        verdict = Verdict(Problem.FORBIDDEN_REFUSAL, refused[-1].actor, {refused[-1].actor: reason})
+    orders = [each.observation for each in serial]
+    return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
+
+
+def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> Finding:
+    """Call it while the testbed is still set, since it takes a few runs to find the stale read."""
+    harm, run = race.harm, race.run
+    recordings = [part.replayer.recording for part in parts]
+    failure = failure_of(run) if harm.rule is Rule.EXCEPTION else None
+    lock_orders = failure.lock_orders if failure else ()
+    window = None if lock_orders else find_window(race, scenario, parts)
+    place = place_of_deadlock(lock_orders) if lock_orders else place_of_race(race, window)
+    conclusion = conclude_race(run, race.baseline.serial, harm, window)
+    kind = _kind_of_race(race, conclusion)
+    evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
+    evidence |= {statement.began for order in lock_orders for statement in order}
+    if failure:
+        advice = advice_for_failure(failure, recordings[0].orm)
+    else:
+        advice = advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm)
+    diagnostic = Diagnostic(
+        kind=kind,
+        trigger=Trigger.CONCURRENCY,
+        message=headline_of_race(harm, failure, scenario, recordings),
+        location=place.location,
+        excerpts=place.excerpts,
+        actors=actors_of_race(scenario, recordings),
+        timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
+        difference=_difference_of_race(race),
+        notes=[
+            *_notes_on_invariant(run.violations.get(harm.invariant)),
+            *_notes_on_cause(kind, conclusion),
+            *_notes_on_place(place),
+            *_notes_on_overlap(*recordings),
+        ],
+        help=advice,
+    )
+    finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
+    return replace(finding, former=_former_identity(harm, [*race.baseline.alone, run, *race.baseline.serial]))
+
+
+def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
+    harm, run = crash.harm, crash.run
+    kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
+    reference = crash.reference or (crash.twice if harm.symptom is Symptom.BROKEN else crash.once)
+    steps = steps_around(crash)
+    place = place_of_crash(crash, steps)
+    diagnostic = Diagnostic(
+        kind=kind,
+        trigger=Trigger.KILL,
+        message=headline_of_crash(harm, recording),
+        location=place.location,
+        excerpts=place.excerpts,
+        actors=[recording.kind.value, "retry"],
+        timeline=RequestTimeline(run, recording.delivery.retry).entries(crash_evidence(run) | _about(harm, run)),
+        difference=_difference(harm, run, reference, "a run without a crash"),
+        notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place) + _notes_on_retry(recording.delivery),
+        help=advice_for_crash(crash, kind, steps, recording.orm),
+    )
+    finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
+    return replace(finding, former=_former_identity(harm, [crash.once, run]))
+
+
+def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedUnit) -> Finding:
+    """The line to fix is the one that enqueues the task."""
+    harm, run = race.harm, race.run
+    outcome = run.results[1].response
+    error = outcome.error if outcome and harm.symptom is Symptom.SERVER_ERROR else ""
+    place = place_of_early_start(task, race.baseline.alone[0])
+    reads = [each.began for each in run.statements if each.actor == 1 and each.effects.regions]
+    evidence = {task.steps - 1, *(reads[-1:] if error else reads[:1]), *_about(harm, run)}
+    evidence |= {each.began for each in unseen_writes(task, run)[:1]}
+    diagnostic = Diagnostic(
+        kind=Kind.RACE_CONDITION,
+        trigger=Trigger.CONCURRENCY,
+        message=headline_of_early_start(harm, error, task.queued.name, recording),
+        location=place.location,
+        excerpts=place.excerpts,
+        actors=[recording.kind.value, "enqueued task"],
+        timeline=RequestTimeline(run).entries(evidence),
+        difference=_difference(harm, run, race.baseline.serial[0], "a later start"),
+        notes=[
+            *_notes_on_invariant(run.violations.get(harm.invariant)),
+            "a worker may start a task as soon as it is in the queue, and does not see what is not committed",
+        ],
+        help=advice_for_early_start(recording.orm),
+    )
+    return _finding(harm, Scenario.EARLY_START, [recording], diagnostic, [run, *race.baseline.serial])
+
+
+def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replayer) -> Finding:
+    host_name = "A" if parts[0].replayer is host else "B"
+    note = f"both ran on the rows that {host_name} has found in {host.recording.test}"
+    return replace(finding, diagnostic=replace(finding.diagnostic, notes=[*finding.diagnostic.notes, note]))
+
+
+def _notes_on_overlap(first: RecordedUnit, second: RecordedUnit) -> list[str]:
+    rule = first.delivery.overlap_rule
+    if not rule or first.endpoint != second.endpoint:
+        return []
+    return [f"{rule}; if this one never overlaps, add `{first.endpoint}` to the ini option fencepost_exclusive"]
+
+
+def _notes_on_retry(delivery: Delivery) -> list[str]:
+    if delivery.retry is Retry.AFTER_EXCEPTION:
+        return ["the task is retried after an exception of any type, such as that of a lost connection"]
+    return [delivery.retry_rule] if delivery.retry_rule else []
+
+
+def _notes_on_invariant(complaint: str | None) -> list[str]:
+    return [f"the invariant {complaint}"] if complaint else []
+
+
+def _former_identity(harm: Harm, runs: Sequence[RequestRun]) -> FormerIdentity:
+    subject = harm.former_subject or harm.subject
+    return FormerIdentity(first_write(replace(harm, subject=subject), runs), subject)
+
+
+def _notes_on_place(place: Place) -> list[str]:
+    if place.location is None or INSTALLED_PACKAGES not in place.location.path:
+        return []
+    return ["this code is in a library; override it, or wrap it, in the view of the endpoint"]
+
+
+def _finding(
+    harm: Harm,
+    scenario: Scenario,
+    recordings: Sequence[RecordedUnit],
+    diagnostic: Diagnostic,
+    runs: Sequence[RequestRun],
+) -> Finding:
+    """The harmful run comes first. The diagnostic may also have values of the others."""
+    run = runs[0]
+    secrets = Secrets.of(run.testbed.seed, [each.observation for each in runs])
+    return Finding(
+        symptom=harm.symptom,
+        scenario=scenario,
+        subject=harm.subject,
+        affects=frozenset(map(one_line, harm.affects)),
+        rule=harm.rule,
+        endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
+        test=recordings[0].test,
+        other_test=next((each.test for each in recordings if each.test != recordings[0].test), ""),
+        diagnostic=secrets.conceal_in(diagnostic).printable(),
+        schedule=run.execution.schedule,
+    )
+
+
+def _kind_of_race(race: HarmfulRace, conclusion: Conclusion) -> Kind:
+    """A request may have races that do no harm, so the symptom goes before the pattern of its statements."""
+    symptom = race.harm.symptom
+    if symptom is Symptom.LOST_UPDATE:
+        return Kind.LOST_UPDATE
+    # As in the gate, an effect is the cause only if the responses are correct.
+    if symptom in _AFTER_STALE_CHECK or race.baseline.accepts_too_many(race.run):
+        return Kind.CHECK_THEN_ACT
+    if symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
+        return Kind.PARTIAL_WRITE
+    return _EFFECT_KINDS.get(symptom, Kind.RACE_CONDITION if conclusion.anomaly in _UNHELPFUL else conclusion.kind)
+
+
+def _notes_on_cause(kind: Kind, conclusion: Conclusion) -> list[str]:
+    if conclusion.anomaly in _UNHELPFUL:
+        return []
+    if conclusion.kind is kind and not kind.is_general:
+        return [f"the cause is {kind}: {conclusion.sentence}"]
+    return [conclusion.sentence]
+
+
+def _about(harm: Harm, run: RequestRun) -> set[int]:
+    """Return the indexes of the actions that make the effect, or else of each actor's first write of the table."""
+    if harm.effect is not None:
+        actions = enumerate(run.execution.actions)
+        return {index for index, action in actions if action.request and action.request.stack == harm.effect.stack}
+    writes = [each for each in run.statements if harm.subject in each.effects.written_tables]
+    return set({statement.actor: statement.began for statement in reversed(writes)}.values())
+
+
+def _difference_of_race(race: HarmfulRace) -> Difference | None:
+    harm, run, baseline = race.harm, race.run, race.baseline
+    without = "a run without the race"
+    reference = race.reference or baseline.nearest(run.changes)
+    is_request = baseline.recording.kind is UnitKind.REQUEST
+    if is_request and harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
+        return Difference(
+            "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
+        )
+    if harm.is_only_in_responses and baseline.accepts_too_many(run):
+        refusal = "another answer to the second one, which then writes nothing"
+        return Difference(
+            f"both {baseline.recording.kind.noun}s get", "the answer of a success", f"{without} gives", (refusal,)
+        )
+    return _difference(harm, run, reference, without)
+
+
+def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
+    """Name the one thing that shows the harm best."""
+    if harm.symptom is Symptom.BROKEN:
+        is_response = all(each.results[-1].response and each.results[-1].response.verb for each in (run, reference))
+        subject, other = ("the last request gets", f"{without} gets") if is_response else ("the last run", without)
+        return Difference(subject, run.outlines[-1], other, (reference.outlines[-1],))
+    if harm.effect is not None:
+        actual, expected = (
+            counted(sum(result.effect_names.count(harm.subject) for result in each.results), "time")
+            for each in (run, reference)
+        )
+        return Difference(f"`{harm.subject}` happens", actual, f"{without} does that", (expected,))
+    return _difference_in_rows(harm, run, reference, without)
+
+
+def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
+    changes = [change for change in harm.extra + harm.missing if change.table == harm.subject]
+    for change in sorted(changes, key=lambda each: (not each.is_numeric, each.is_timestamp, each)):
+        if change.verb is ChangeType.UPDATE:
+            actual, expected = (
+                next((each.after for each in side if each.cell == change.cell), change.before)
+                for side in (harm.extra, harm.missing)
+            )
+            subject = f"{change.table}.{change.column} of the row with {change.row} is"
+            return Difference(subject, actual, f"{without} leaves", (expected,))
+        if change.verb is ChangeType.DELETE:
+            actual, expected = ("deleted", "in place") if change in harm.extra else ("in place", "deleted")
+            return Difference(
+                f"the row of {change.table} with {change.row} is", actual, f"{without} leaves it", (expected,)
+            )
+        counts = [inserted_tables(each.with_logs().changes)[change.table] for each in (run, reference)]
+        if counts[0] != counts[1]:
+            return Difference(
+                f"{change.table} gets", counted(counts[0], "new row"), f"{without} adds", (str(counts[1]),)
+            )
+    rows = [[change.after for change in side if change.table == harm.subject] for side in (harm.extra, harm.missing)]
+    if all(rows):
+        return Difference(f"{harm.subject} gets the row", f"({rows[0][0]})", f"{without} adds", (f"({rows[1][0]})",))
+    return None

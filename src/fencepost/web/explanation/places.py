@@ -1,0 +1,269 @@
+"""Finds the two steps of a request between which a race or a crash does its harm, and so the function to fix.
+
+For a race, they are a read and the write that rests on it. For a crash, they are the step that survives and the one
+that is lost. ``blame.py`` turns their stacks into lines.
+
+The place must not depend on the schedule that the search has happened to find, since it groups the findings and is the
+key of an accepted one. So the steps are taken from the runs of each request by itself.
+
+Those runs do not show which read the write rests on. A view may read a balance and pass the sum to a repository, which
+reads the row again. Or it may only check a permission, and call a service that does the rest. The statements are the
+same, but only the first view loses an update if the other request runs between the two reads. So the *stale read* is
+the earliest one after which the other request must run for the harm to show, and a few more runs find it.
+"""
+
+from bisect import bisect_left
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from fencepost.findings.diagnostics import Excerpt, Location
+from fencepost.findings.kinds import Symptom
+from fencepost.findings.locations import location_of
+from fencepost.program.call_sites import CallStack
+from fencepost.races.statements import Statement
+from fencepost.races.timelines import Timeline
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.recordings import SESSION_TABLES
+from fencepost.web.execution.actors import CACHED_FOR_GOOD, ActorPart
+from fencepost.web.execution.call_sites import is_in_library, without_overrides
+from fencepost.web.execution.testbed import RequestRun, queried_by
+from fencepost.web.explanation.blame import Lines, responsible_lines
+from fencepost.web.replay.messages import EffectKind
+from fencepost.web.scenarios.crashes import HarmfulCrash
+from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
+from fencepost.web.scenarios.races import HarmfulRace
+from fencepost.web.triage.failures import LockOrder, locked_by
+from fencepost.web.triage.harm import Harm
+from fencepost.web.triage.races import judge_race
+
+MAX_STRETCHES = 8
+"""Of one request. Each costs a run."""
+
+
+@dataclass(frozen=True)
+class Place:
+    location: Location | None
+    """In the function to fix. None if neither the project nor a library other than the framework has a part in it."""
+    excerpts: tuple[Excerpt, ...] = ()
+
+
+@dataclass(frozen=True)
+class Step:
+    """A statement or an effect of a request that runs by itself."""
+
+    index: int
+    stack: CallStack
+    statement: Statement | None = None
+
+    @classmethod
+    def of(cls, statement: Statement) -> "Step":
+        return cls(statement.began, statement.request.stack, statement)
+
+
+@dataclass(frozen=True)
+class ReadWindow:
+    """A request has read something, and not yet acted on it."""
+
+    actor: int
+    alone: RequestRun
+    read: Statement
+    act: Step
+    place: Place
+
+
+def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> ReadWindow | None:
+    """Return the window that begins with the stale read, or None if no read of a table precedes the harm."""
+    actors = (0,) if scenario is Scenario.DOUBLE_SUBMIT else (0, 1)
+    stretches = [each for actor in actors for each in _stretches(race, actor)[:MAX_STRETCHES]]
+    windows = [window for stretch in stretches for window in stretch]
+    testbed = race.run.testbed
+
+    def does_harm(window: ReadWindow) -> bool:
+        schedule = (window.actor,) * (window.read.ended + 1) + (1 - window.actor,)
+        judgment = judge_race(testbed.run(*parts, schedule=schedule), race.baseline, scenario)
+        if not isinstance(judgment, Harm) or judgment.subject != race.harm.subject:
+            return False
+        if race.harm.symptom is Symptom.LOST_UPDATE and race.harm.affects.isdisjoint(judgment.affects):
+            return False  # that is the update of another column
+        return race.harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
+
+    if len({window.place for window in windows}) > 1:
+        with testbed.surviving_obstacle(parts):
+            for stretch in stretches:
+                if does_harm(stretch[-1]):
+                    return stretch[bisect_left(stretch, x=True, hi=len(stretch) - 1, key=does_harm)]
+    # The harm takes more than one preemption, or there is nothing to choose.
+    of_subject = [window for window in windows if race.harm.subject in window.read.effects.tables]
+    return next(iter(of_subject or windows), None)
+
+
+def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
+    if window is not None:
+        return window.place
+    return _place_of_one_step(race.harm, [*race.baseline.alone, *race.baseline.serial, race.run])
+
+
+def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
+    """Either side may be the one to change, so show both. The first in the code is the place, whoever has failed."""
+    places = []
+    for held, wanted in orders:
+        lines = responsible_lines(held.request.stack, wanted.request.stack, first_is_read=False)
+        places.append(_place(lines, (f"locks {locked_by(held)}", f"waits for {locked_by(wanted)}")))
+    located = {(place.location.path, place.location.line): place for place in places if place.location}
+    if not located:
+        return Place(None)
+    excerpts = tuple(excerpt for key in sorted(located) for excerpt in located[key].excerpts)
+    return Place(located[min(located)].location, excerpts)
+
+
+def place_of_early_start(task: EarlyTask, once: RequestRun) -> Place:
+    write = unseen_writes(task, once)[0]
+    labels = (f"writes {min(write.effects.written_tables)}, which is committed later", "enqueues the task")
+    return _place(responsible_lines(write.request.stack, task.stack, first_is_read=False), labels)
+
+
+def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:
+    """Return the step that survives a crash and the one that is lost. One of them concerns the subject, if any does."""
+    once, harm = crash.once, crash.harm
+    limit = crash.parts[0].crashes_after or 0
+
+    def survives(step: Step) -> bool:
+        return (step.statement.committed if step.statement else step.index) < limit
+
+    of_subject = _steps_of_subject(harm, once)
+    writes = [Step.of(each) for each in _writes(once)]
+    surviving = [step for step in writes if survives(step)]
+    lost = [step for step in writes if not survives(step)]
+    if harm.symptom in (Symptom.HALF_DONE, Symptom.EFFECT_LOST) or not any(map(survives, of_subject)):
+        lost = [step for step in of_subject if not survives(step)] or lost
+    else:
+        surviving = list(filter(survives, of_subject))
+        # The retry repeats the step for lack of a write that it looks for.
+        read = {region.name for each in once.statements if each.began < limit for region in queried_by(each.effects)}
+        lost = [step for step in lost if step.statement and step.statement.effects.written_tables & read] or lost
+    return (surviving[-1], lost[0]) if surviving and lost else None
+
+
+def place_of_crash(crash: HarmfulCrash, steps: tuple[Step, Step] | None) -> Place:
+    if steps is None:
+        return _place_of_one_step(crash.harm, [crash.once, crash.run])
+    surviving, lost = steps
+    labels = (f"{_deed(surviving, crash.harm)}, which lasts", f"{_deed(lost, crash.harm)}, which the crash loses")
+    points_at_first = crash.harm.symptom not in (Symptom.HALF_DONE, Symptom.EFFECT_LOST)
+    lines = responsible_lines(surviving.stack, lost.stack, first_is_read=False)
+    return _place(lines, labels, points_at_first=points_at_first)
+
+
+def first_write(harm: Harm, runs: Sequence[RequestRun]) -> Location | None:
+    """Return the line that first writes the subject, or makes the effect. Release 0.6 took that for the place."""
+    for run in runs:
+        if stack := _first_stack(harm, run):
+            return Timeline(run.observation).locate(stack)
+    return None
+
+
+def _place_of_one_step(harm: Harm, runs: Sequence[RequestRun]) -> Place:
+    for run in runs:
+        if stack := _first_stack(harm, run):
+            return Place(Timeline(run.observation).locate(without_overrides(stack)))
+    return Place(None)
+
+
+def _first_stack(harm: Harm, run: RequestRun) -> CallStack:
+    if steps := _steps_of_subject(harm, run):
+        is_call = harm.effect is not None and harm.effect.kind is EffectKind.CALL
+        return _without_client(steps[0].stack, run) if is_call else steps[0].stack
+    if harm.subject in run.testbed.seed.catalog.tables or harm.effect:
+        return ()
+    requests = [action.request for action in run.execution.actions if CACHED_FOR_GOOD in action.marks]
+    return requests[0].stack if requests and requests[0] else ()
+
+
+def _without_client(stack: CallStack, run: RequestRun) -> CallStack:
+    """Skip the application's client for an API. Many endpoints share it, and the fix belongs where it is called."""
+    with_statements = {site.path for statement in run.statements for site in statement.request.stack}
+    for index, site in enumerate(stack):
+        if site.path in with_statements and not is_in_library(site):
+            return stack[index:]
+    return stack
+
+
+def _steps_of_subject(harm: Harm, run: RequestRun) -> list[Step]:
+    if harm.effect is None:
+        return [Step.of(each) for each in run.statements if harm.subject in each.effects.written_tables]
+    return [
+        Step(index, action.request.stack)
+        for index, action in enumerate(run.execution.actions)
+        if action.request and action.request.stack == harm.effect.stack
+    ]
+
+
+def _writes(run: RequestRun) -> list[Statement]:
+    return [each for each in run.statements if each.has_changed_rows and each.effects.written_tables - SESSION_TABLES]
+
+
+def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
+    """Return the windows of a request in their order, in a new list after each write to a table that they have read.
+
+    Within such a stretch, whatever harm the other request does after one read, it also does after the later ones.
+    """
+    stretches: list[list[ReadWindow]] = []
+    writes = _writes(race.baseline.alone[actor])
+    for window in _windows(race, actor):
+        stretch = stretches[-1] if stretches else []
+        is_interrupted = any(
+            earlier.read.began < write.began < window.read.began
+            and write.effects.written_tables & earlier.read.effects.tables
+            for earlier in stretch
+            for write in writes
+        )
+        if not stretch or is_interrupted:
+            stretches.append([window])
+        elif stretch[-1].place == window.place:
+            stretch[-1] = window
+        else:
+            stretch.append(window)
+    return stretches
+
+
+def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
+    """Yield one for each read of something that the other request writes, if a step of the subject follows it."""
+    harm, alone = race.harm, race.baseline.alone[actor]
+    theirs = {region for each in _writes(race.baseline.alone[1 - actor]) for region in each.effects.writes}
+    of_subject = _steps_of_subject(harm, alone)
+    for read in alone.statements:
+        tables = {ours.name for ours in read.effects.regions if any(map(ours.overlaps, theirs))}
+        later = [step for step in of_subject if step.index > read.began]
+        # An upsert may begin with an UPDATE, which is then as good as a read if it finds no row.
+        if read.has_changed_rows or read.effects.inserts or not tables or not later:
+            continue
+        if harm.effect is None and harm.subject not in tables:
+            # A check is safe once it is atomic with the write that makes it fail for the next request.
+            closing = [each for each in _writes(alone) if each.effects.written_tables & tables]
+            later = [Step.of(each) for each in closing if each.began > read.began] or later
+        act = later[0]
+        labels = (f"reads {_chief(tables, harm)}", _deed(act, harm))
+        lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
+        yield ReadWindow(actor, alone, read, act, _place(lines, labels))
+
+
+def _deed(step: Step, harm: Harm) -> str:
+    if step.statement is None:
+        return f"calls `{harm.subject}`"
+    return f"writes {_chief(step.statement.effects.written_tables, harm)}"
+
+
+def _chief(tables: Collection[str], harm: Harm) -> str:
+    return harm.subject if harm.subject in tables else min(tables)
+
+
+def _place(lines: Lines | None, labels: tuple[str, str], *, points_at_first: bool = False) -> Place:
+    if lines is None:
+        return Place(None)
+    locations = [site and location_of(site) for site in (lines.first, lines.second)]
+    location = location_of(lines.responsible)
+    if locations[0] == locations[1]:
+        return Place(location, (Excerpt(location, ", then ".join(labels)),))
+    if points_at_first and locations[0] and locations[0].is_in_function_of(location):
+        location = locations[0]
+    return Place(location, tuple(Excerpt(each, label) for each, label in zip(locations, labels, strict=True) if each))

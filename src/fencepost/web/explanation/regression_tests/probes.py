@@ -1,0 +1,131 @@
+"""Finds a simple query whose result tells a harmful run from the correct ones, by trying candidates on the copy."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations
+
+from fencepost.schedules.executions import Schedule
+from fencepost.storage.postgres.connection import QueryFailed, literal
+from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.changes import Change, ChangeType
+from fencepost.web.execution.database.copies import Copy
+from fencepost.web.execution.names import is_statistic
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.regression_tests.measures import read_after, value_of
+from fencepost.web.triage.harm import Harm
+
+# ruff: noqa: S608 - the server quotes all names
+
+_MASK = re.compile(r"<[^<>]+>")
+_JSON_STEP = re.compile(r"[^.\[\]]+")
+
+
+@dataclass(frozen=True)
+class Probe:
+    name: str
+    """For a variable."""
+    sql: str
+    is_aggregate: bool = False
+    is_volatile: bool = False
+    """Whether it only counts that the result has changed, since the new value is random."""
+
+
+@dataclass(frozen=True)
+class RunPlan:
+    """Requests that follow a schedule, or else run one after the other."""
+
+    parts: Sequence[ActorPart]
+    schedule: Schedule = ()
+
+
+def find_probe(copy: Copy, harm: Harm, run: RequestRun, harmful: RunPlan, correct: Sequence[RunPlan]) -> Probe | None:
+    """Return a probe that has the same value each time that a correct plan runs, and another in the harmful one."""
+    before = dict(_readable(copy, _Candidates(copy, run).for_harm(harm)))
+
+    def read() -> dict[Probe, object]:
+        values = {probe: value_of(copy.query(probe.sql)) for probe in before}
+        return {probe: value != before[probe] if probe.is_volatile else value for probe, value in values.items()}
+
+    def values_after(plan: RunPlan) -> dict[Probe, object]:
+        return read_after(run.testbed, plan.parts, read, plan.schedule)
+
+    actual = values_after(harmful)
+    allowed = [values_after(plan) for plan in correct]
+    again = [values_after(plan) for plan in correct]
+    stable = [probe for probe in before if [each[probe] for each in allowed] == [each[probe] for each in again]]
+
+    def tells_apart(*probes: Probe) -> bool:
+        return all(any(values[probe] != actual[probe] for probe in probes) for values in allowed)
+
+    for probe in stable:
+        if tells_apart(probe):
+            return probe
+    for one, other in combinations([probe for probe in stable if probe.is_aggregate], 2):
+        if tells_apart(one, other):
+            return Probe(f"{one.name}_and_{other.name}", f"SELECT ({one.sql}), ({other.sql})")
+    return None
+
+
+def _readable(copy: Copy, probes: Sequence[Probe]) -> Iterator[tuple[Probe, object]]:
+    for probe in probes:
+        try:
+            yield probe, value_of(copy.query(probe.sql))
+        except QueryFailed:  # not every type can be added up, or sorted
+            continue
+
+
+class _Candidates:
+    def __init__(self, copy: Copy, run: RequestRun) -> None:
+        self._copy = copy
+        self._run = run
+
+    def for_harm(self, harm: Harm) -> list[Probe]:
+        """Return the most telling ones first."""
+        changes = harm.extra + harm.missing + self._run.changes
+        statistics = {change.cell for change in changes if is_statistic(change)}
+
+        def rank(change: Change) -> tuple[object, ...]:
+            is_secondary = change.cell in statistics or change.is_timestamp
+            return is_secondary, change.table != harm.subject, not change.is_numeric, change
+
+        probes = [probe for change in sorted(changes, key=rank) for probe in self._for_change(change)]
+        probes += self._for_new_rows(harm.subject)
+        return sorted(dict.fromkeys(probes), key=lambda probe: probe.is_volatile)
+
+    def _for_change(self, change: Change) -> Iterator[Probe]:
+        table = self._quoted(change.table)
+        if change.verb is not ChangeType.UPDATE:
+            noun = change.table.rpartition("_")[2]  # without the name of a Django app
+            yield Probe(f"{noun}_count", f"SELECT count(*) FROM {table}", is_aggregate=True)
+            return
+        name, cell = self._cell(change.column)
+        if change.is_timestamp:
+            yield Probe(f"{name}_count", f"SELECT count({cell}) FROM {table}", is_aggregate=True)
+            return
+        if change.is_numeric:
+            yield Probe(name, f"SELECT sum({cell}) FROM {table}", is_aggregate=True)
+        values = f"SELECT {cell} FROM {table} ORDER BY 1"
+        if not _MASK.search(change.after):
+            yield Probe(name, values)
+        yield Probe(f"{name}_has_changed", values, is_volatile=True)
+
+    def _for_new_rows(self, table: str) -> Iterator[Probe]:
+        """Leave out generated ids and times, which may differ between two schedules without any harm."""
+        cells = [cell for row in self._run.state.added if row.table == table for cell in row.cells]
+        masked = {path for path, text in cells if _MASK.search(text)}
+        for path in dict.fromkeys(path for path, _ in cells if path not in masked):
+            name, cell = self._cell(path)
+            yield Probe(name, f"SELECT {cell} FROM {self._quoted(table)} ORDER BY 1")
+
+    def _cell(self, path: str) -> tuple[str, str]:
+        """Return a name and an expression for a column, or for a part of the JSON in one."""
+        column, *steps = _JSON_STEP.findall(path)
+        if not steps:
+            return column, self._quoted(column)
+        return steps[-1], f"{self._quoted(column)}::jsonb #>> '{{{','.join(steps)}}}'"
+
+    def _quoted(self, name: str) -> str:
+        """Only the server knows which names need quotes."""
+        ((quoted,),) = self._copy.query(f"SELECT quote_ident({literal(name)})")
+        return str(quoted)

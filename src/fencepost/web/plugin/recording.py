@@ -1,0 +1,112 @@
+"""The hooks of each process that runs tests. Whatever happens to the service, the tests keep their own results."""
+
+import contextlib
+from collections.abc import Callable, Generator, Sequence
+from pathlib import Path
+
+import pytest
+
+from fencepost.races.values import error_text
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Await, Goal
+from fencepost.web.data.options import Options
+from fencepost.web.data.production_settings import ineffective_settings
+from fencepost.web.data.results import Results
+from fencepost.web.recording.edits.watch import Watch
+from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.recorder import Recorder
+from fencepost.web.recording.selection import submit_new
+from fencepost.web.regression.originals import own_node_id
+from fencepost.web.replay.invariants import Invariants
+
+SILENT_WAIT_S = 60
+"""Any value will do, since the question is repeated until there is room."""
+
+
+class RecordingHooks:
+    def __init__(
+        self, path: str, options: Options, watch: Watch | None, wait_for_room: Callable[[], object] | None = None
+    ) -> None:
+        """``wait_for_room`` shows the progress while it waits. By default, this waits in silence."""
+        self._path = path
+        self._options = options
+        self._watch = watch
+        self._invariants: dict[Path, Invariants] = {}
+        """By the file of a test."""
+        self._wait_for_room = wait_for_room or self._wait_in_silence
+        self._recorder = Recorder(options.endpoints, functions=options.functions)
+        self._resources = contextlib.ExitStack()
+        self._service: Channel | None = None
+        with contextlib.suppress(OSError):  # the main process reports a service that has died
+            self._service = self._resources.enter_context(contextlib.closing(Channel.connect(path)))
+            self._resources.enter_context(self._recorder.installed())
+
+    def close(self) -> None:
+        self._service = None
+        self._resources.close()
+
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        self._recorder.results.has_deselected_tests |= bool(items)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
+        self._recorder.test = own_node_id(item)
+        self._recorder.test_file = str(item.path)
+        self._recorder.is_in_fixture = True
+        if item.path not in self._invariants:
+            self._invariants[item.path] = invariants_for(item)
+        self._recorder.invariants = self._invariants[item.path]
+        result = yield
+        if self._service is None:
+            self._discard_candidates()
+            return result
+        try:
+            self._hand_over(item, self._service)
+        except Exception as error:  # noqa: BLE001 - the other tests must still run
+            self._give_up(f"the requests of {item.nodeid} and later tests were not examined ({error_text(error)})")
+        return result
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self) -> Generator[None, object, object]:
+        self._recorder.is_in_fixture = False
+        try:
+            return (yield)
+        finally:
+            self._recorder.is_in_fixture = True
+
+    def pytest_sessionfinish(self) -> None:
+        self._discard_candidates()  # of a test that was interrupted
+
+    def _hand_over(self, item: pytest.Item, service: Channel) -> None:
+        recorder = self._recorder
+        has_pool = self._options.max_pairs != 0
+        is_affected = True
+        if self._watch is not None:
+            is_affected = self._watch.end_test(item, recorder.results)
+            if not is_affected and (self._watch.is_idle or not has_pool):
+                self._discard_candidates()  # no pair will need them
+        candidates = recorder.take_candidates()
+        submit_new(candidates, service, with_surveys=has_pool, is_affected=is_affected)
+        for orm in {candidate.recording.orm for candidate in candidates}:
+            recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
+        if recorder.results != Results():
+            recorder.results.attribute_to(recorder.test)
+            service.ask(recorder.results)
+            recorder.results = Results()
+        if candidates:
+            self._wait_for_room()
+
+    def _wait_in_silence(self) -> None:
+        while self._service is not None and not self._service.ask(Await(Goal.ROOM, SILENT_WAIT_S)).may_go_on:
+            pass
+
+    def _give_up(self, failure: str) -> None:
+        """The channel may be in the middle of a message, so this needs a new one."""
+        self._service = None
+        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
+            service.ask(Results(failures=[failure]))
+
+    def _discard_candidates(self) -> None:
+        for candidate in self._recorder.take_candidates():
+            candidate.close()

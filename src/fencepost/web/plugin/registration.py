@@ -1,0 +1,54 @@
+"""Registers the pytest hooks of ``--fencepost``. ``_fencepost_pytest`` imports this only if that flag is given."""
+
+import contextlib
+from typing import Any
+
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.web.data.options import Options
+from fencepost.web.plugin.changed import WATCH
+from fencepost.web.plugin.configuration import options_of, report_options_of
+from fencepost.web.plugin.recording import RecordingHooks
+from fencepost.web.plugin.reporting import ReportingHooks
+from fencepost.web.reporting.acceptance import read_entries
+from fencepost.web.service.client import running_service
+
+SOCKET_KEY = "fencepost_socket"
+
+
+def register(config: pytest.Config) -> None:
+    """With pytest-xdist, each worker records its own tests, and the main process has the service and the report."""
+    resources = contextlib.ExitStack()
+    config.add_cleanup(resources.close)
+    try:
+        options = options_of(config)
+        if worker_input := getattr(config, "workerinput", None):
+            recording = RecordingHooks(worker_input[SOCKET_KEY], options, config.stash.get(WATCH, None))
+        else:
+            recording = _register_main_process(config, options, resources)
+    except ConfigError as error:
+        raise pytest.UsageError(str(error)) from None
+    resources.callback(recording.close)
+    config.pluginmanager.register(recording, "fencepost-recording")
+
+
+def _register_main_process(config: pytest.Config, options: Options, resources: contextlib.ExitStack) -> RecordingHooks:
+    report_options = report_options_of(config, options)
+    entries = read_entries(report_options.accepted_path)
+    path = resources.enter_context(running_service(options))
+    reporting = ReportingHooks(config, path, report_options, entries)
+    config.pluginmanager.register(reporting, "fencepost-reporting")
+    config.pluginmanager.register(_Workers(path), "fencepost-workers")
+    return RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
+
+
+class _Workers:
+    """Tells the workers of pytest-xdist where the service is."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node: Any) -> None:
+        node.workerinput[SOCKET_KEY] = self._path

@@ -1,0 +1,132 @@
+"""The hooks of the main pytest process, which waits for the examination and reports on it."""
+
+import contextlib
+from collections.abc import Generator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+import pytest
+
+from fencepost.base.text import one_line
+from fencepost.findings.accepted import PluginEntry
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Collect, Goal, TestsEnded
+from fencepost.web.data.results import Results
+from fencepost.web.data.units import UnitKind
+from fencepost.web.plugin.configuration import scope_of
+from fencepost.web.plugin.django_setup import django_setup_advice
+from fencepost.web.plugin.pytest_terminal import amended_last_line, display_for
+from fencepost.web.reporting.annotations import annotations
+from fencepost.web.reporting.files import accept_findings, write_results
+from fencepost.web.reporting.monitor import Monitor
+from fencepost.web.reporting.report import Report, ReportOptions
+from fencepost.web.reporting.terminal import summary_lines
+
+SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
+
+
+class ReportingHooks:
+    def __init__(
+        self, config: pytest.Config, path: str, options: ReportOptions, entries: Sequence[PluginEntry]
+    ) -> None:
+        self._config = config
+        self._path = path
+        self._options = options
+        self._entries = entries
+        self._scope = scope_of(config)
+        self._report: Report | None = None
+
+    def wait_for_room(self) -> None:
+        self._monitor.wait(Goal.ROOM)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
+        if report.when == "call" or not report.passed:
+            test = one_line(report.nodeid)
+            outcomes = self._scope.outcomes
+            outcomes[test] = report.passed and outcomes.get(test, True)  # a test may have subtests
+        with self._monitor.making_way():
+            yield
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self) -> Generator[None, object, object]:
+        result = yield
+        self._monitor.look()
+        return result
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtestloop(self) -> Generator[None, object, object]:
+        """If the loop raises, as it does for Ctrl-C and ``-x``, the user does not want to wait."""
+        has_workers = self._config.pluginmanager.has_plugin("dsession")  # of pytest-xdist
+        monitor = self._monitor
+        with monitor.in_background() if has_workers else contextlib.nullcontext():
+            result = yield
+        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
+            service.ask(TestsEnded())  # if it has died, the end of the session finds that out
+        monitor.wait(Goal.END)
+        self._scope.is_finished = True
+        return result
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None, object, object]:
+        """This surrounds the hook in which pytest prints its summary and its last line."""
+        report = self._report = self._finish(session)
+        with contextlib.ExitStack() as stack:
+            if self._terminal is not None:
+                stack.enter_context(amended_last_line(self._terminal, report))
+            result = yield
+        if session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus = pytest.ExitCode(report.status.exit_status)
+        return result
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        if self._report is None:
+            return
+        terminalreporter.section("fencepost")
+        display = display_for(self._config, terminalreporter)
+        display.write(*summary_lines(self._report, display.width))
+        display.write_commands(annotations(self._report))
+
+    @property
+    def _terminal(self) -> Any:
+        return self._config.pluginmanager.get_plugin("terminalreporter")
+
+    @cached_property
+    def _monitor(self) -> Monitor:
+        """The terminal is not set up before the tests begin."""
+        display = display_for(self._config, self._terminal) if self._terminal is not None else None
+        return Monitor(self._path, display, self._report_on)
+
+    def _report_on(self, results: Results) -> Report:
+        return Report(results=results, scope=self._scope, options=self._options, entries=self._entries)
+
+    def _finish(self, session: pytest.Session) -> Report:
+        try:
+            with contextlib.closing(Channel.connect(self._path)) as service:
+                results = service.ask(Collect())
+        except (EOFError, OSError):
+            results = self._monitor.results
+            results.failures.append(SERVICE_DIED)
+        results.has_failed_tests = session.testsfailed > 0
+        if results.has_deselected_tests:
+            self._scope.has_whole_files = False
+        self._scope.has_all_requests = not results.edits.unaffected
+        report = self._report_on(results)
+        if report.reach.has_whole_suite and self._options.revision is None:
+            report = replace(report, unmatched=self._unmatched(results))
+        else:  # they may name something that the other tests reach
+            results.caveats.update(self._unmatched(results))
+        if not self._scope.outcomes:
+            report = replace(report, setup_advice=django_setup_advice(self._config))
+        if self._options.accept:
+            report = accept_findings(report)
+        return write_results(report)
+
+    def _unmatched(self, results: Results) -> list[str]:
+        known = {*results.endpoints, *results.excluded}
+        unmatched = self._options.endpoints.unmatched(known)
+        for path in self._options.functions:
+            if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
+                unmatched.append(f"no test writes by calling {path} of fencepost_functions itself; check the path")
+        return unmatched

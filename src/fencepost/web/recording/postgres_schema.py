@@ -1,0 +1,142 @@
+"""Reads the schema of a PostgreSQL database. Unlike ``pg_dump``, this sees what the test has not committed."""
+
+import json
+from typing import Any
+
+from fencepost.storage.postgres.catalog import USER_SCHEMAS
+from fencepost.storage.postgres.connection import Query
+from fencepost.web.data.schemas import Definition, PostgresSchema, TableName
+
+# ruff: noqa: S608 - the queries are built from the constants of this module
+
+_MAX_CACHED = 32
+_cache: dict[tuple[str, ...], PostgresSchema] = {}
+
+
+def _is_own(catalog: str, oid: str, namespace: str) -> str:
+    """Return the condition that an object belongs neither to PostgreSQL nor to an extension."""
+    return f"""{namespace} IN ({USER_SCHEMAS}) AND NOT EXISTS (
+        SELECT FROM pg_depend WHERE classid = '{catalog}'::regclass AND objid = {oid} AND deptype = 'e')"""
+
+
+# A change of a catalog's row moves it. That is far quicker to see than what has changed.
+_VERSIONS = " UNION ALL ".join(
+    f"SELECT xmin::text || ctid::text FROM {catalog} WHERE {oid} >= 16384"
+    for catalog, oid in {
+        "pg_attrdef": "oid",
+        "pg_attribute": "attrelid",
+        "pg_class": "oid",
+        "pg_constraint": "oid",
+        "pg_enum": "oid",
+        "pg_proc": "oid",
+        "pg_trigger": "oid",
+    }.items()
+)
+_VERSION = f"""
+SELECT current_database()::text, array_to_string(ARRAY(SELECT quote_ident(unnest(current_schemas(false)))), ', '),
+       (SELECT md5(string_agg(version, '' ORDER BY version COLLATE "C")) FROM ({_VERSIONS}) AS versions (version))"""
+
+_RELATIONS = f"""
+SELECT c.oid, nspname, relname, relkind, relrowsecurity, format('%I.%I', nspname, relname) AS name
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE NOT relispartition AND {_is_own("pg_class", "c.oid", "relnamespace")}"""
+_WITH = f"""
+WITH relations AS ({_RELATIONS}),
+tables AS (SELECT * FROM relations WHERE relkind IN ('r', 'p') AND has_table_privilege(oid, 'SELECT')),
+columns AS (
+  SELECT t.*, attname, attnum, attidentity, attgenerated, attnotnull, atttypid,
+         format_type(atttypid, atttypmod) AS type,
+         (SELECT ' COLLATE ' || oid::regcollation FROM pg_collation
+          WHERE oid = attcollation AND oid >= 16384) AS collated,
+         (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE (adrelid, adnum) = (t.oid, attnum)) AS expression
+  FROM tables t JOIN pg_attribute ON attrelid = t.oid WHERE attnum > 0 AND NOT attisdropped
+),
+types AS (SELECT *, oid::regtype::text AS name FROM pg_type t WHERE {_is_own("pg_type", "t.oid", "typnamespace")})"""
+
+_COLUMNS = f"""{_WITH}
+SELECT json_agg(json_build_array(
+  nspname, relname, ARRAY(SELECT attname FROM columns c WHERE c.oid = t.oid ORDER BY attnum)
+) ORDER BY name)::text FROM tables t"""
+
+_SPECIAL_TYPES = f"""{_WITH}
+SELECT json_agg(json_build_array(nspname, relname, attname, type) ORDER BY name, attnum)::text
+FROM columns WHERE atttypid >= 16384"""
+
+# Each returns the subject of a definition, its statements, and its rank among those of its kind.
+_KINDS = (
+    f"""SELECT 'the schema ' || nspname, ARRAY[format('CREATE SCHEMA %I', nspname)], 0
+    FROM pg_namespace WHERE oid IN ({USER_SCHEMAS})""",
+    """SELECT 'the extension ' || extname,
+      ARRAY[format('CREATE EXTENSION %I SCHEMA %s CASCADE', extname, extnamespace::regnamespace)], 0
+    FROM pg_extension WHERE oid >= 16384""",
+    """SELECT 'the type ' || name, ARRAY[format('CREATE TYPE %s AS ENUM (%s)', name, (
+      SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid
+    ))], 0 FROM types t WHERE typtype = 'e'""",
+    """SELECT 'the domain ' || name, ARRAY[format('CREATE DOMAIN %s %s %s', name, format_type(typbasetype, typtypmod), (
+      SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = t.oid
+    ))], 0 FROM types t WHERE typtype = 'd'""",
+    """SELECT 'the type ' || t.name, ARRAY[format('CREATE TYPE %s AS (%s)', t.name, (
+      SELECT string_agg(format('%I %s', attname, format_type(atttypid, atttypmod)), ', ' ORDER BY attnum)
+      FROM pg_attribute WHERE attrelid = typrelid AND NOT attisdropped
+    ))], rank() OVER (ORDER BY t.oid) FROM types t JOIN relations r ON r.oid = typrelid WHERE relkind = 'c'""",
+    """SELECT 'the sequence ' || relname, ARRAY['CREATE SEQUENCE ' || name], 0 FROM relations r
+    WHERE relkind = 'S' AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = r.oid AND deptype = 'i')""",
+    "SELECT 'the table ' || relname, ARRAY[format('CREATE TABLE %s ()', name)], 0 FROM tables",
+    f"""SELECT 'the function ' || proname, ARRAY[pg_get_functiondef(oid)], 0
+    FROM pg_proc p WHERE prokind IN ('f', 'p') AND {_is_own("pg_proc", "p.oid", "pronamespace")}""",
+    """SELECT format('the type of %s.%s', relname, attname), ARRAY[
+      format('ALTER TABLE %s ADD %I %s%s %s %s', name, attname, type, collated,
+        CASE WHEN attnotnull THEN 'NOT NULL' END,
+        CASE WHEN attidentity <> '' THEN 'GENERATED BY DEFAULT AS IDENTITY'
+             WHEN attgenerated <> '' THEN format('GENERATED ALWAYS AS (%s) STORED', expression) END)
+    ], CASE attgenerated WHEN '' THEN attnum ELSE 2000 END FROM columns""",
+    # If the server lacks the type of a column, the copy can still serve the requests that do not depend on it.
+    """SELECT format('the column %s.%s', relname, attname),
+      ARRAY[format('ALTER TABLE %s ADD %I text', name, attname)], 0 FROM columns""",
+    """SELECT format('the default of %s.%s', relname, attname),
+      ARRAY[format('ALTER TABLE %s ALTER %I SET DEFAULT %s', name, attname, expression)], 0
+    FROM columns WHERE expression IS NOT NULL AND attgenerated = ''""",
+    """SELECT format('the unique index %s on %s', indexrelid::regclass, relname), ARRAY[pg_get_indexdef(indexrelid)], 0
+    FROM tables t JOIN pg_index ON indrelid = t.oid WHERE indisunique AND NOT EXISTS (
+      SELECT FROM pg_constraint WHERE conindid = indexrelid AND contype IN ('p', 'u'))""",
+    """SELECT format('the constraint %s on %s', conname, relname),
+      ARRAY[format('ALTER TABLE %s ADD CONSTRAINT %I %s', name, conname, pg_get_constraintdef(c.oid))],
+      (contype = 'f')::int
+    FROM tables t JOIN pg_constraint c ON conrelid = t.oid
+    WHERE contype IN ('p', 'u', 'x', 'c', 'f') AND conparentid = 0""",
+    """SELECT 'the view ' || relname, ARRAY[format('CREATE VIEW %s AS %s', name, pg_get_viewdef(oid))],
+      rank() OVER (ORDER BY oid) FROM relations WHERE relkind = 'v'""",
+    """SELECT format('the trigger %s on %s', tgname, relname), ARRAY[pg_get_triggerdef(t.oid)], 0
+    FROM relations r JOIN pg_trigger t ON tgrelid = r.oid WHERE NOT tgisinternal AND tgenabled <> 'D'""",
+    "SELECT 'the materialized view ' || relname, '{}'::text[], 0 FROM relations WHERE relkind = 'm'",
+    "SELECT 'the row-level security of ' || relname, '{}'::text[], 0 FROM tables WHERE relrowsecurity",
+    """SELECT format('the rule %s on %s', rulename, relname), '{}'::text[], 0
+    FROM tables t JOIN pg_rewrite ON ev_class = t.oid""",
+)
+_ALL_KINDS = " UNION ALL ".join(f"SELECT {place}, * FROM ({sql}) AS kind" for place, sql in enumerate(_KINDS))
+
+
+def read_schema(query: Query) -> PostgresSchema:
+    (version,) = map(tuple, query(_VERSION))
+    if version not in _cache:
+        if len(_cache) == _MAX_CACHED:
+            _cache.clear()
+        _, search_path, _ = version
+        columns = {TableName(schema, name): tuple(names) for schema, name, names in _json(query, _COLUMNS)}
+        types = {(TableName(schema, name), column): sql for schema, name, column, sql in _json(query, _SPECIAL_TYPES)}
+        _cache[version] = PostgresSchema(columns, search_path or "public", _definitions(query), types)
+    return _cache[version]
+
+
+def _definitions(query: Query) -> list[Definition]:
+    """Return them in the order in which they can be created."""
+    rows = f"""{_WITH}
+        SELECT json_agg(json_build_array(subject, statements) ORDER BY place, rank, subject, statements)::text
+        FROM ({_ALL_KINDS}) AS definitions (place, subject, statements, rank)"""
+    return [Definition(subject, tuple(statements)) for subject, statements in _json(query, rows)]
+
+
+def _json(query: Query, sql: str) -> list[Any]:
+    """Text is what all drivers return alike."""
+    ((text,),) = query(sql)
+    return list(json.loads(text or "[]"))

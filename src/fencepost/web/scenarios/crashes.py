@@ -1,0 +1,140 @@
+"""Kills a replay after each of its commits and effects, and lets the client or the queue try again."""
+
+from collections.abc import Container, Hashable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.recordings import SESSION_TABLES
+from fencepost.web.data.results import Exploration
+from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import Retry
+from fencepost.web.execution.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
+from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.replay.messages import Effect, EffectKind
+from fencepost.web.scenarios.followers import Followers
+from fencepost.web.triage.crashes import CrashRuns, judge_crash
+from fencepost.web.triage.harm import Harm, as_broken
+
+LEASE_S = 3600
+"""What a crashed request has reserved may be freed by a timeout. The client is patient enough to wait this long."""
+
+
+@dataclass(frozen=True)
+class HarmfulCrash:
+    harm: Harm
+    run: RequestRun
+    """The request that crashes, and its retry."""
+    once: RequestRun
+    twice: RequestRun
+    parts: tuple[ActorPart, ActorPart]
+    """Those of ``run``, without a follower."""
+    reference: RequestRun | None = None
+    """If a follower is broken, and so is the third actor of ``run``: the request without a crash, and that follower."""
+    complaint: str = ""
+    """What the invariant did that is broken, if any."""
+
+
+def explore_crashes(
+    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int, followers: Followers
+) -> tuple[list[HarmfulCrash], Exploration]:
+    """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
+    crashes = 0
+    found: dict[Hashable, HarmfulCrash] = {}
+    points = list(crash_points(once, part.replayer.recording.delivery.retry))
+    with testbed.surviving_obstacle([part]):
+        for steps in _spread(points, budget):
+            crashing = replace(part, crashes_after=steps)
+            crashed = testbed.run(crashing)
+            if crashed.outlines != [CRASHED]:
+                continue
+            crash = _retry(crashing, crashed, once, twice, known=found)
+            if isinstance(crash, Rule):
+                testbed.dismissals[crash] += 1
+            elif crash is not None:
+                found.setdefault(_kind_of(crash.harm), crash)
+            crashes += 1
+    is_complete = len(points) <= budget and not testbed.obstacles
+    harmful = [_with_follower(crash, followers) for crash in found.values()]
+    return harmful, Exploration(Scenario.CRASH, crashes, is_complete)
+
+
+def crash_points(run: RequestRun, retry: Retry) -> Iterator[int]:
+    """Yield the numbers of steps after which something has happened for good, while more is still to come.
+
+    If a task is acknowledged after it has run, that is always still to come. In a loop, only the first round counts.
+    """
+    lasting: dict[int, Hashable] = {}
+    for statement in run.statements:
+        tables = statement.effects.written_tables - SESSION_TABLES
+        if tables and statement.has_committed_writes:
+            lasting.setdefault(int(statement.committed), (statement.request.stack, tables))
+    has_cache_lock = False
+    for index, action in enumerate(run.execution.actions):
+        details = action.response.details if action.response else None
+        is_effect = isinstance(details, Effect) and details.kind is not EffectKind.LOGIN
+        if is_effect or CACHED_FOR_GOOD in action.marks:
+            lasting[index] = action.request
+            has_cache_lock |= not is_effect
+    includes_last = has_cache_lock or retry is Retry.AFTER_KILL  # such a lock is still to be released
+    indexes = sorted(lasting) if includes_last else sorted(lasting)[:-1]
+    seen = set()
+    for index in indexes:
+        if lasting[index] not in seen:
+            seen.add(lasting[index])
+            yield index + 1
+
+
+def correct_after_crash(part: ActorPart) -> list[list[ActorPart]]:
+    """Return the serial runs whose outcome a crash and its retry may have."""
+    return [[part]] if part.replayer.recording.delivery.retry.is_automatic else [[part], [part, part]]
+
+
+def _spread(points: Sequence[int], count: int) -> Sequence[int]:
+    """Choose at most so many, at even distances. The last one is among them, since it leaves the most behind."""
+    if len(points) <= count:
+        return points
+    return [points[number * len(points) // count - 1] for number in range(1, count + 1)]
+
+
+def _kind_of(harm: Harm) -> Hashable:
+    return harm.symptom, harm.rule, harm.invariant
+
+
+def _retry(
+    crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: RequestRun, known: Container[Hashable]
+) -> HarmfulCrash | Rule | None:
+    """Return None if the retry leaves a correct outcome, or a kind of harm that is known already."""
+    testbed = crashed.testbed
+    retry = replace(crashing, crashes_after=None)
+    recording = crashing.replayer.recording
+    runs = CrashRuns(recording=recording, once=once, twice=twice, crashed=crashed, retried=testbed.run(crashing, retry))
+    judgment = judge_crash(runs)
+    if not isinstance(judgment, Harm):
+        return judgment
+    if _kind_of(judgment) in known:
+        return None
+    # A branch that only a retry takes may have random values.
+    testbed.learn(runs.retried, testbed.run_anew(crashing, retry))
+
+    if runs.retried.outlines[-1] != once.outlines[0]:
+        later = replace(retry, delay_s=LEASE_S)
+        if testbed.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
+            retry = later
+            runs = replace(runs, retried=testbed.run(crashing, retry))
+    judgment = judge_crash(runs)
+    if not isinstance(judgment, Harm):
+        return judgment
+    complaint = {**runs.retried.violations, **crashed.violations}.get(judgment.invariant, "")
+    return HarmfulCrash(judgment, runs.retried, once, twice, (crashing, retry), complaint=complaint)
+
+
+def _with_follower(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
+    harm = crash.harm
+    if harm.is_error or not (harm.extra or harm.missing):
+        return crash
+    part = ActorPart(crash.parts[0].replayer)
+    breakage = followers.broken_by(crash.run.testbed, crash.parts, (), correct_after_crash(part))
+    if breakage is None:
+        return crash
+    harm = replace(as_broken(harm, crash.run), follower=breakage.endpoint)
+    return replace(crash, harm=harm, run=breakage.run, reference=breakage.reference)

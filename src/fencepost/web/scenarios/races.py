@@ -1,0 +1,303 @@
+"""Explores the schedules of two requests, and keeps the simplest one for each kind of harm."""
+
+import contextlib
+import functools
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Self
+
+from fencepost.findings.kinds import Symptom
+from fencepost.races.calibration import Calibration
+from fencepost.races.observations import Observation
+from fencepost.races.oracle import Order, SerialOracle
+from fencepost.schedules.executions import Execution
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.recall import Recall
+from fencepost.schedules.search import Coverage, Search, complexity, learning, simplest
+from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.windows import find_windows, through_windows
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.options import Budget
+from fencepost.web.data.recordings import SESSION_TABLES
+from fencepost.web.data.results import Exploration
+from fencepost.web.data.rules import Rule
+from fencepost.web.execution.actors import CACHE_REGION, ActorPart
+from fencepost.web.execution.redis_relay import REDIS_REGION
+from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.scenarios.followers import Followers
+from fencepost.web.triage.answers import usual_answer
+from fencepost.web.triage.baseline import Baseline
+from fencepost.web.triage.harm import Harm, as_broken, is_broken
+from fencepost.web.triage.races import judge_race
+
+
+@dataclass(frozen=True)
+class HarmfulRace:
+    harm: Harm
+    run: RequestRun
+    """If an endpoint is broken, its third actor makes the request once more, or is a follower."""
+    baseline: Baseline
+    reference: RequestRun | None = None
+    """If an endpoint is broken, the same three requests without a race."""
+
+    def minding_mocked_locks(self) -> Self:
+        is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
+        return replace(self, harm=replace(self.harm, rule=Rule.MOCKED_LOCK)) if is_doubtful else self
+
+
+def _cause_of(harm: Harm) -> Hashable:
+    """A request may lose the updates of two columns in two windows. If one is accepted, the other must still show."""
+    return harm.cause, harm.affects if harm.symptom is Symptom.LOST_UPDATE else None
+
+
+class _BudgetUsed(Exception):
+    """Stops a search from outside. Its own count would include the recalled schedules, which cost nothing."""
+
+
+class RequestRace:
+    """Creating it runs the serial orders. The testbed must be set for that, and for each call of ``explore``."""
+
+    def __init__(
+        self,
+        testbed: Testbed,
+        parts: Sequence[ActorPart],
+        alone: Sequence[RequestRun],
+        scenario: Scenario,
+        budget: Budget,
+        followers: Followers,
+    ) -> None:
+        """``alone`` has a run of each request by itself."""
+        self.testbed = testbed
+        self.scenario = scenario
+        self.found: list[HarmfulRace] = []
+        self.is_finished = False
+        self._parts = parts
+        self._budget = budget
+        self._followers = followers
+        self._is_symmetric = parts[0] == parts[1]
+        self._independence = Independence()
+        self._oracle = SerialOracle(testbed.normalizer, self._observe_serially, tolerated=())
+        self._recall = Recall()
+        self._schedules = 0
+        """How many have run, apart from the serial orders."""
+        self._confirmed_causes: set[Hashable] = set()
+        self._covers_windows = False
+        self._coverage = Coverage()
+        with self._executing():
+            self.baseline = self._calibrate(alone)
+        self._has_polled = any(execution.polled for execution in self._serial_executions)
+        self._executions = self._search()
+
+    @property
+    def exploration(self) -> Exploration:
+        # A loop that was taken for polling may do more than wait, and the schedules in which it goes on were not run.
+        has_gaps = self._has_polled or bool(self._coverage.gaps)
+        coverage = Coverage() if has_gaps else self._coverage
+        return Exploration(
+            self.scenario,
+            runs=self._schedules + len(self._serial_executions),
+            is_complete=coverage.complete,
+            preemption_bound=coverage.preemption_bound,
+            covers_windows=self._covers_windows and not has_gaps,
+            has_polled=self._has_polled,
+        )
+
+    def explore(self, limit: int | None = None) -> list[HarmfulRace]:
+        """Go on until ``limit`` schedules have run, or else to the end. Return the harm that is new.
+
+        An obstacle ends the search, and is added to those of the testbed.
+        """
+        testbed = self.testbed
+        suspects: dict[Hashable, HarmfulRace] = {}
+        with self._executing():
+            with testbed.surviving_obstacle(self._parts):
+                self._find_suspects(suspects, limit)
+            if testbed.obstacles:
+                self.is_finished = True
+            new = []
+            for race in suspects.values():
+                result: HarmfulRace | Rule = Rule.UNCONFIRMED
+                with testbed.surviving_obstacle(self._parts):
+                    result = self._confirmed(race if testbed.obstacles else self._simplest(race))
+                if isinstance(result, Rule):
+                    testbed.dismissals[result] += 1
+                else:
+                    new.append(result.minding_mocked_locks())
+                    self._confirmed_causes.add(_cause_of(race.harm))
+        self.found += new
+        return new
+
+    @contextlib.contextmanager
+    def _executing(self) -> Iterator[None]:
+        """Each stage needs a new executor, since the testbed gets a new seed when the examination resumes."""
+        with self.testbed.executor(self._parts, independence=self._independence) as executor:
+            self._executor = executor
+            yield
+
+    def _observe_serially(self, order: Order) -> Observation:
+        return self._executor.observe_serially(order)
+
+    @property
+    def _serial_executions(self) -> list[Execution]:
+        """Those that have really run. For two equal requests, the second order is only a mirror image of the first."""
+        serial = self.baseline.serial[:1] if self._is_symmetric else self.baseline.serial
+        return [run.execution for run in serial]
+
+    def _calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
+        parts = self._parts
+        first = self.testbed.run(*parts)
+        self._independence.learn_from(first.execution)
+        calibration = Calibration(self._executor, first.observation)
+        calibration.run(symmetric=self._is_symmetric, alike=parts[0].replayer is parts[1].replayer)
+        serial = []
+        for order, (one, other) in calibration.pairs.items():
+            self._oracle.calibrate(order, one, other)
+            serial.append(RequestRun(self.testbed, one))
+            self.testbed.learn(serial[-1], RequestRun(self.testbed, other))
+        again = functools.cache(self.testbed.run_anew)  # seldom needed, since the serial orders have run twice
+        self.testbed.excuse_invariants(self._parts[0], [*alone, *serial])
+        answers = [
+            usual_answer(alone[0], lambda: again(parts[0]), other=alone[1], serial=serial[1], actor=0),
+            usual_answer(alone[1], lambda: again(parts[1]), other=alone[0], serial=serial[0], actor=1),
+        ]
+        return Baseline(self._parts[0].replayer.recording, alone, serial, answers)
+
+    def _search(self) -> Iterator[Execution]:
+        """The schedules through the windows go first. Yield each execution right after it has run or was recalled."""
+        for execution in self._serial_executions:
+            self._recall.add(execution)
+        windows = find_windows(
+            self._serial_executions, self._independence, SESSION_TABLES, (CACHE_REGION, REDIS_REGION)
+        )
+        # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
+        each_alone = self.baseline.alone[0].execution if self._is_symmetric else None
+        search = Search(self._run, self._independence, budget=self._budget.total, each_alone=each_alone)
+        with contextlib.suppress(_BudgetUsed):
+            yield from through_windows(learning(self._run, self._independence), windows)
+            self._covers_windows = True
+            yield from search
+        self._coverage = replace(search.coverage, gaps=self._coverage.gaps)
+
+    def _run(self, choose: Chooser) -> Execution:
+        if known := self._recall.find(choose):
+            return known
+        if self._schedules >= (self._budget.systematic if self._covers_windows else self._budget.total):
+            raise _BudgetUsed
+        execution = self._executor.run(choose)
+        self._schedules += 1
+        self._coverage.gaps |= execution.gaps
+        self._has_polled |= execution.polled is not None
+        self._recall.add(execution)
+        return execution
+
+    def _find_suspects(self, suspects: dict[Hashable, HarmfulRace], limit: int | None) -> None:
+        """Keep the simplest schedule for each cause."""
+        for execution in self._executions:
+            race = None if execution.is_recalled else self._judge_latest()
+            if isinstance(race, Rule):
+                self.testbed.dismissals[race] += 1
+            elif race is not None and _cause_of(race.harm) not in self._confirmed_causes:
+                known = suspects.setdefault(_cause_of(race.harm), race)
+                if complexity(execution) < complexity(known.run.execution):
+                    suspects[_cause_of(race.harm)] = race
+            if limit is not None and self._schedules >= limit:
+                return
+        self.is_finished = True
+
+    def _judge_latest(self) -> HarmfulRace | Rule | None:
+        """Return None if a serial order explains the execution."""
+        baseline = self.baseline
+        run = RequestRun(self.testbed, self._executor.latest)
+        # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.
+        is_explained = self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run)
+        if is_explained and not run.violations:
+            return None
+        judgment = judge_race(run, baseline, self.scenario)
+        return HarmfulRace(judgment, run, baseline) if isinstance(judgment, Harm) else judgment
+
+    def _simplest(self, race: HarmfulRace) -> HarmfulRace:
+        if not race.harm.is_error or race.run.execution.preemptions <= 1:
+            return race
+        best = race
+
+        def does_same_harm(_execution: Execution) -> bool:
+            nonlocal best
+            candidate = self._judge_latest()
+            if not isinstance(candidate, HarmfulRace) or _cause_of(candidate.harm) != _cause_of(race.harm):
+                return False
+            best = candidate
+            return True
+
+        simplest(
+            self._executor.run,
+            self._independence,
+            race.run.execution,
+            does_same_harm,
+            min_preemptions=1,
+            budget=self._budget.total,
+        )
+        return best
+
+    def _confirmed(self, race: HarmfulRace) -> HarmfulRace | Rule:
+        """Return the race if it does the same harm again, and with what it does to a later request."""
+        testbed = self.testbed
+        schedule = race.run.execution.schedule
+        again = testbed.run_anew(*self._parts, schedule=schedule)
+        testbed.learn(race.run, again)  # a branch that only a race takes may have random values
+        harm, repeated = (judge_race(run, race.baseline, self.scenario) for run in (race.run, again))
+        if isinstance(harm, Rule):
+            return harm
+        if isinstance(repeated, Rule) or harm.cause != repeated.cause:
+            return Rule.UNCONFIRMED
+        if (
+            harm.is_only_in_responses
+            and self.scenario is Scenario.DOUBLE_SUBMIT
+            and self._is_guarded_by_session(race.baseline)
+        ):
+            return Rule.SHARED_SESSION
+        race = replace(race, harm=harm)
+        if harm.invariant or not (harm.extra or harm.missing):
+            return race
+        race = self._with_later_request(race)
+        return race if race.harm.is_damage else self._with_follower(race)
+
+    def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
+        """Make the first request once more. The endpoint is broken if no serial order explains its response."""
+        first, second = self._parts
+        afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)
+        if not is_broken(afterwards, race.baseline.serial):
+            return race
+        references = [self.testbed.run(first, second, first)]
+        if not self._is_symmetric:
+            references.append(self.testbed.run(second, first, first))
+        if not is_broken(afterwards, references):
+            return race
+        return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
+
+    def _with_follower(self, race: HarmfulRace) -> HarmfulRace:
+        first, second = self._parts
+        correct = [[first, second], [second, first]]
+        if not all(race.baseline.accepted(race.run)):
+            correct += [[first], [second]]
+        distinct = list(dict.fromkeys(map(tuple, correct)))
+        breakage = self._followers.broken_by(self.testbed, self._parts, race.run.execution.schedule, distinct)
+        if breakage is None:
+            return race
+        harm = replace(as_broken(race.harm, race.run), follower=breakage.endpoint)
+        return replace(race, harm=harm, run=breakage.run, reference=breakage.reference)
+
+    def _is_guarded_by_session(self, baseline: Baseline) -> bool:
+        """Return whether a serial repeat is refused only because the first request has changed the session.
+
+        A login does that. Two browsers could then both succeed, so it does no harm if two clicks in one of them do.
+        """
+        alone = baseline.alone[0]
+        changed = alone.data_tables
+        for statement in alone.statements:
+            tables = statement.effects.tables
+            if tables & changed:
+                return False
+            if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
+                run = self.testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
+                return all(baseline.accepted(run))
+        return False

@@ -1,0 +1,210 @@
+"""Copies a user, and the rows that belong to that user, under new keys."""
+
+import itertools
+import re
+import string
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from fencepost.races.observations import TableRow
+from fencepost.schedules.footprints import Region
+from fencepost.storage.database import GENERATED_IDS
+from fencepost.storage.sql.catalog import Comparison, UniqueKey
+from fencepost.web.data.translation import Swap, Translation
+from fencepost.web.scenarios.rivals.rows import RowGraph, Usage, is_spelled, reachable
+from fencepost.web.scenarios.rivals.swaps import plan_swaps, with_references
+from fencepost.web.scenarios.rivals.users import Follows, is_credential, sessions
+
+_IDENTITY = re.compile(r"(e_?mail(_address)?|user_?name|login|sub|uuid|\w*token|\w*key)", re.IGNORECASE)
+_ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], string.ascii_uppercase[6:])
+"""A character is replaced within its alphabet, so that a number, a UUID or an address keeps its form and length."""
+
+
+@dataclass(frozen=True)
+class Twin:
+    user: TableRow
+    originals: frozenset[TableRow]
+    """The rows of the test's user. All others are shared."""
+    copies: Sequence[TableRow]
+    translation: Translation
+    swaps: Sequence[Swap] = ()
+    """To try in this order, if the application refuses the twin."""
+
+    def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
+        """Return the tables in which one of the two users would read what the other one writes."""
+        changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
+        shared_reads = [region for region in usage.reads if not self._is_private(region)]
+        seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
+        return changed | seen
+
+    def ambiguous_table(self, rows: RowGraph, usage: Usage) -> str | None:
+        """Return the table of a shared row that refers to the user, if the request then locks the row of the user.
+
+        It may mean to lock the owner of that row, whoever asks. The twin would lock itself, and so exclude nobody.
+        """
+        owned = None
+        for effects in usage.statements:
+            if owned and not effects.writes and any(rows.is_within(self.user, region) for region in effects.locks):
+                return owned
+            for region in effects.regions:
+                if region.where and region.name in rows.tables:
+                    shared = [row for row in rows.within(region) if row not in self.originals]
+                    if any(parent == self.user for row in shared for _, parent in rows.parents(row)):
+                        owned = region.name
+        return None
+
+    def has_own_lock(self, rows: RowGraph, usage: Usage) -> bool:
+        """Return whether the request locks a row of its user, which stops a double submit but not a second user."""
+        locks = [region for effects in usage.statements if not effects.writes for region in effects.locks]
+        return any(region.where and rows.is_within(row, region) for region in locks for row in self.originals)
+
+    def _is_private(self, region: Region) -> bool:
+        for column, text in region.where:
+            originals = self.translation.get(f"{region.name}.{column}", {})
+            is_new = text.isdecimal() and int(text) in GENERATED_IDS
+            if is_new or any(is_spelled(original, text) for original in originals):
+                return True
+        return False
+
+
+def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Twin:
+    originals = _belongings(rows, usage, user, follows)
+    keys = _Keys(rows)
+    for row in originals:
+        for column in _identifying_columns(rows, usage, row, user):
+            keys.renew(row, column)
+        if "id" not in rows.references(row.table):  # it names one row, even if it is only a part of the primary key
+            keys.renew(row, "id")
+        for unique in rows.tables[row.table].unique_keys:
+            if _is_bound_to(rows, row, unique, originals) or keys.differs(row, unique.columns):
+                continue
+            if renewable := _renewable_column(rows, row.table, unique):
+                keys.renew(row, renewable)
+    complete = with_references(rows, keys.translation)
+    copies = [rows.translated(row, complete) for row in originals]
+    kept = set(_kept_references(rows, usage, user, follows))
+    translation = {column: values for column, values in complete.items() if column not in kept}
+    swaps = [Swap(translation, swapped) for swapped in plan_swaps(rows, usage, originals, keys.translation)]
+    return Twin(user, frozenset(originals), copies, translation, swaps)
+
+
+def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
+    """Yield each ``table.column`` through which a shared row refers to the user, before and after its update.
+
+    Django's ``save()`` writes all columns back. If these were translated, the twin would take the row over.
+    """
+    for old, new in usage.changed.items():
+        for key, parent in rows.parents(old):
+            is_unchanged = new is not None and rows.values(new, key.columns) == rows.values(old, key.columns)
+            if parent == user and is_unchanged and not follows(old.table, key):
+                yield from (f"{old.table}.{column}" for column in key.columns)
+
+
+def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
+    """Return the user, the sessions, and what refers to the user, directly or not, as far as the request needs it."""
+    touched = {region.name for region in usage.regions} & rows.tables.keys()
+    needed = reachable(touched, lambda table: (key.parent for key in rows.tables[table].foreign_keys))
+    references = [
+        (table, key) for table in sorted(needed.keys() - {user.table}) for key in rows.tables[table].foreign_keys
+    ]
+    parts = [parent for key, parent in rows.parents(user) if rows.is_one_to_one(user.table, key)]
+    roots = list(dict.fromkeys([user, *parts, *sessions(rows, usage)]))
+    excluded: set[TableRow] = set()
+
+    def children(parent: TableRow) -> Iterator[TableRow]:
+        for table, key in references:
+            if key.parent == parent.table and (parent != user or follows(table, key)):
+                yield from (row for row in rows.children(parent, table, key) if row not in excluded)
+
+    while True:
+        found = reachable(roots, children)
+        exclusive = {row for row in found if row not in roots and not _can_be_copied(rows, row, found)}
+        if not exclusive:
+            return found
+        excluded |= exclusive
+
+
+def _can_be_copied(rows: RowGraph, row: TableRow, copied: Collection[TableRow]) -> bool:
+    """There cannot be a second ticket for the same seat."""
+    return all(
+        not unique.columns
+        or None in rows.values(row, unique.columns)
+        or _is_bound_to(rows, row, unique, copied)
+        or _renewable_column(rows, row.table, unique)
+        for unique in rows.tables[row.table].unique_keys
+    )
+
+
+def _is_bound_to(rows: RowGraph, row: TableRow, unique: UniqueKey, copied: Collection[TableRow]) -> bool:
+    """Return whether a unique key includes a reference to another row that is copied, and so will differ anyway."""
+    return any(
+        parent in copied and parent != row and set(key.columns) <= set(unique.columns)
+        for key, parent in rows.parents(row)
+    )
+
+
+def _renewable_column(rows: RowGraph, table: str, unique: UniqueKey) -> str | None:
+    """Prefer an integer, a string or a UUID, since another digit may make a date invalid."""
+    free = set(unique.columns) - rows.references(table)
+    columns = [column for column in rows.tables[table].columns if column.name in free and not column.is_computed]
+    return min(columns, key=lambda column: column.comparison is None).name if columns else None
+
+
+def _identifying_columns(rows: RowGraph, usage: Usage, row: TableRow, user: TableRow) -> Iterator[str]:
+    """Yield the columns by which an application may look up a user or a token, even if they are not declared unique."""
+    if row != user and not is_credential(row.table):
+        return
+    lookups = [region for region in usage.reads if len(region.where) == 1 and rows.is_within(row, region)]
+    named = {column for region in lookups for column, _ in region.where}
+    cells = rows.cells(row)
+    for column in rows.tables[row.table].columns:
+        is_identity = column.comparison is not None and _IDENTITY.fullmatch(column.name)
+        is_free = cells.get(column.name) and column.name not in rows.references(row.table)
+        if is_free and (is_identity or column.name in named):
+            yield column.name
+
+
+class _Keys:
+    """The new values. Within a column, equal values stay equal."""
+
+    def __init__(self, rows: RowGraph) -> None:
+        self._rows = rows
+        self._taken: dict[str, set[str]] = {}
+        self._numbers: dict[tuple[str, str], Iterator[str]] = {}
+        self.translation: dict[str, dict[str, str]] = {}
+
+    def renew(self, row: TableRow, column: str) -> None:
+        value = self._rows.cells(row).get(column)
+        name = f"{row.table}.{column}"
+        if value is None or self.differs(row, [column]):
+            return
+        if name not in self._taken:
+            self._taken[name] = {str(self._rows.cells(each)[column]).lower() for each in self._rows.of(row.table)}
+        taken = self._taken[name]
+        fresh = next(each for each in self._candidates(row.table, column, value) if each.lower() not in taken)
+        taken.add(fresh.lower())
+        self.translation.setdefault(name, {})[value] = fresh
+
+    def differs(self, row: TableRow, columns: Collection[str]) -> bool:
+        cells = self._rows.cells(row)
+        return any(cells.get(column) in self.translation.get(f"{row.table}.{column}", {}) for column in columns)
+
+    def _candidates(self, table: str, name: str, value: str) -> Iterator[str]:
+        column = self._rows.tables[table].column(name)
+        if column is None or column.comparison is not Comparison.INTEGER:
+            return _variants(value)
+        if (table, name) not in self._numbers:
+            used = [int(text) for row in self._rows.of(table) if (text := self._rows.cells(row)[name])]
+            self._numbers[table, name] = map(str, itertools.count(max(used) + 1))
+        return self._numbers[table, name]
+
+
+def _variants(text: str) -> Iterator[str]:
+    """Yield the text with one other character, from the end, or else longer. The domain of an address stays."""
+    end = text.index("@") if "@" in text[1:] else len(text)
+    for index in reversed(range(end)):
+        alphabet = next((each for each in _ALPHABETS if text[index] in each), "x")
+        for character in alphabet:
+            yield text[:index] + character + text[index + 1 :]
+    for number in itertools.count():
+        yield f"{text[:end]}{number}{text[end:]}"

@@ -1,0 +1,278 @@
+"""The service's account of its jobs: which one an examiner takes next, and what they have found.
+
+The order is breadth first. A job is examined in stages, and the job with the fewest stages behind it goes first. So
+each request gets its most promising schedules before any gets more, and no long one holds up the others.
+
+Invariants
+----------
+- A job stays with the examiner that has begun it, which has its testbed.
+- Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
+  grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
+- Pairs from different tests are jobs too. The ``Pool`` chooses them, and has its own bound on memory.
+- Which jobs are examined, and how, does not depend on any timing, unless the time that the user allows runs out.
+- From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
+"""
+
+import contextlib
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import takewhile
+
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Await, Claim, Features, Goal, Job, JobState, Status, features_of_pair
+from fencepost.web.data.obstacles import Unreached, Unsuitable
+from fencepost.web.data.options import Options
+from fencepost.web.data.results import Results
+from fencepost.web.replay.checkpoint import branch_of
+from fencepost.web.service.claims import Claims, Need
+from fencepost.web.service.pool import Choice, Member, Pool
+
+MAX_JOBS = 64
+"""Each open job has up to four processes, and a socket to each. This stays well below the usual limits on those."""
+MAX_MEMORY_BYTES = 4 * 2**30
+"""For the checkpoints of the open jobs. Two jobs for each examiner are allowed in any case."""
+
+PASSED_OVER = "was skipped in favor of a similar request, which then could not be examined"
+NOT_REACHED = "has a request that was not reached before the run ended"
+CUT_SHORT = "has a request that was not examined to the end before the run ended"
+
+
+@dataclass(eq=False)
+class OpenJob:
+    number: int
+    job: Job
+    checkpoints: Sequence[Channel]
+    """Empty once they are with an examiner."""
+    state: JobState = field(default_factory=JobState)
+    stages: int = 0
+    examiner: int | None = None
+    is_running: bool = False
+    is_dropped: bool = False
+
+    @property
+    def urgency(self) -> tuple[int, bool, int]:
+        """The lowest goes first. A pair or a partner has one stage, which comes after the first of each request."""
+        turn = 1 if self.job.is_pair or self.job.is_partner else self.stages
+        return turn, self.job.is_of_fixture, self.number
+
+    def close_checkpoints(self) -> None:
+        for checkpoint in self.checkpoints:
+            checkpoint.close()
+        self.checkpoints = ()
+
+
+class Backlog:
+    """Any thread may use it. An examiner is known by a number."""
+
+    def __init__(self, options: Options) -> None:
+        self._min_jobs = 2 * options.processes
+        self._patience = _Patience(options.max_time_s)
+        self._changed = threading.Condition()
+        self._claims = Claims()
+        self._open: list[OpenJob] = []
+        self._recorded = Results()
+        self._closed: dict[int, Results] = {}
+        self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
+        """By endpoint, the features of the requests that were left out because others had those."""
+        self._pool = Pool(options.max_pairs)
+        self._newcomers: dict[int, Member] = {}
+        """By the number of its job, each request that is still to join the pool."""
+        self._have_tests_ended = False
+        self._numbers = 0
+        self._stages = 0
+
+    def add_results(self, results: Results) -> None:
+        with self._changed:
+            self._recorded.add(results)
+
+    def claim(self, claim: Claim) -> bool:
+        with self._changed:
+            is_open = self._claims.is_open(claim.features)
+            if not is_open and claim.endpoint is not None:
+                self._passed_over[claim.endpoint] |= claim.features
+            return is_open
+
+    def is_known(self, features: Features) -> bool:
+        with self._changed:
+            return self._claims.is_known(features)
+
+    def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
+        with self._changed:
+            if job.joins_pool and checkpoints:
+                own, *checkpoints = checkpoints
+                member = Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
+                self._newcomers[self._numbers + 1] = member
+            if job.is_pair:
+                self._pool.exclude(job.pair)
+            self._open_job(job, checkpoints)
+            self._update()
+
+    def note_end_of_tests(self) -> None:
+        with self._changed:
+            self._have_tests_ended = True
+            self._update()
+
+    def take(self, examiner: int) -> OpenJob:
+        """Wait for a job whose next stage this examiner is to run, or that it is to abandon. Then call ``put_back``."""
+        with self._changed:
+            while not (ready := [each for each in self._open if self._is_ready(each, examiner)]):
+                self._changed.wait()
+            chosen = min(ready, key=lambda each: (not each.is_dropped, each.urgency))
+            chosen.examiner = examiner
+            chosen.is_running = True
+            return chosen
+
+    def put_back(self, taken: OpenJob, state: JobState) -> None:
+        with self._changed:
+            taken.is_running = False
+            taken.state = state
+            if not taken.stages:
+                # One footprint is enough for a partner. Of the other payloads, a few more get a turn.
+                is_surveyed = taken.job.is_partner and not taken.job.is_other_payload and state.footprint is not None
+                self._claims.settle(taken.number, taken.job.features, is_examined=state.is_examined or is_surveyed)
+                if taken.number in self._newcomers:
+                    self._newcomers[taken.number].footprint = state.footprint
+            taken.stages += 1
+            self._stages += 1
+            if state.is_finished or taken.is_dropped:
+                self._close(taken)
+            self._update()
+
+    def wait(self, request: Await) -> Status:
+        def is_reached() -> bool:
+            return not self._is_full(self._open) if request.goal is Goal.ROOM else not self._open
+
+        with self._changed:
+            if not is_reached():
+                with self._patience.waiting() as remaining_s:
+                    self._changed.wait_for(is_reached, min(request.timeout_s, remaining_s))
+            jobs = [each for each in self._open if each.stages or self._need_for(each) is Need.NEEDED]
+            return Status(
+                may_go_on=is_reached() or self._patience.has_run_out,
+                stages=self._stages,
+                jobs=len(self._closed) + len(jobs),
+                begun=len(self._closed) + sum(each.stages > 0 for each in jobs),
+                finished=len(self._closed),
+            )
+
+    def results(self) -> Results:
+        with self._changed:
+            results = Results()
+            results.add(self._recorded)
+            by_job = self._closed | {each.number: self._results_of(each) for each in self._open}
+            for number in sorted(by_job):
+                results.add(by_job[number])
+            results.pairs.left_out |= self._pool.left_out
+            results.is_out_of_time = bool(results.unfinished) and self._patience.has_run_out
+            for name, features in self._passed_over.items():
+                if self._claims.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
+                    results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
+            return results
+
+    def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
+        self._numbers += 1
+        self._claims.add(self._numbers, job.features)
+        self._open.append(OpenJob(self._numbers, job, checkpoints))
+
+    def _update(self) -> None:
+        self._remove_needless()
+        for members in self._new_pairs():
+            requests = [member.recording for member in members]
+            size = sum(member.memory_bytes for member in members)
+            job = Job(requests=requests, features=features_of_pair(*requests), is_from_pool=True, memory_bytes=size)
+            self._open_job(job, [branch_of(member.checkpoint) for member in members])
+        if self._patience.has_run_out:
+            self._make_room()
+        self._changed.notify_all()
+
+    def _new_pairs(self) -> Iterator[Choice]:
+        """The requests join the pool in the order of their jobs, each once its first stage has ended."""
+        unbegun = {each.number for each in self._open if not each.stages}
+        for number in list(takewhile(lambda number: number not in unbegun, self._newcomers)):
+            member = self._newcomers.pop(number)
+            if member.footprint is None:
+                member.checkpoint.close()
+            else:
+                yield from self._pool.add(member)
+        if self._have_tests_ended and not self._newcomers:
+            yield from self._pool.drain()
+
+    def _need_for(self, open_job: OpenJob) -> Need:
+        return self._claims.need_for(open_job.number, open_job.job.features)
+
+    def _is_ready(self, open_job: OpenJob, examiner: int) -> bool:
+        if open_job.examiner is None:
+            return self._need_for(open_job) is Need.NEEDED
+        return open_job.examiner == examiner and not open_job.is_running
+
+    def _is_full(self, jobs: Sequence[OpenJob]) -> bool:
+        is_large = len(jobs) >= MAX_JOBS or sum(each.job.memory_bytes for each in jobs) >= MAX_MEMORY_BYTES
+        return is_large and len(jobs) >= self._min_jobs
+
+    def _remove_needless(self) -> None:
+        for open_job in list(self._open):
+            if open_job.examiner is None and self._need_for(open_job) is Need.NEEDLESS:
+                self._open.remove(open_job)
+                open_job.close_checkpoints()
+                if not (open_job.job.is_pair or open_job.job.is_survey):
+                    self._passed_over[open_job.job.endpoint] |= open_job.job.features
+
+    def _make_room(self) -> None:
+        """The examiner of a job that has begun must be told, so that job is closed when it is put back."""
+        while self._is_full(kept := [each for each in self._open if not each.is_dropped]):
+            idle = [each for each in kept if not each.is_running]
+            dropped = max(idle, key=lambda each: (self._need_for(each) is Need.STANDING_BY, each.urgency))
+            dropped.is_dropped = True
+            if dropped.examiner is None:
+                self._close(dropped)
+                self._claims.withdraw(dropped.number, dropped.job.features)
+
+    def _close(self, open_job: OpenJob) -> None:
+        self._closed[open_job.number] = self._results_of(open_job)
+        self._open.remove(open_job)
+        open_job.close_checkpoints()
+
+    def _results_of(self, open_job: OpenJob) -> Results:
+        results = Results()
+        results.add(open_job.state.results)
+        if open_job.state.is_finished or not (open_job.stages or self._need_for(open_job) is Need.NEEDED):
+            return results
+        if open_job.job.is_from_pool:
+            results.pairs.left_out.add(open_job.job.pair)
+        elif not open_job.job.is_survey:
+            results.unfinished = 1
+            obstacle = Unsuitable(CUT_SHORT) if open_job.stages or open_job.job.is_pair else Unreached(NOT_REACHED)
+            results.endpoint(open_job.job.endpoint).add_obstacle(obstacle)
+        return results
+
+
+class _Patience:
+    """Adds up the time in which any process of pytest waits for the examination."""
+
+    def __init__(self, max_time_s: float) -> None:
+        self._remaining_s = max_time_s
+        self._waiters = 0
+        self._since = 0.0
+
+    @property
+    def has_run_out(self) -> bool:
+        return self._remaining_s <= 0
+
+    @contextlib.contextmanager
+    def waiting(self) -> Iterator[float]:
+        """Yield the time that is left."""
+        self._count(+1)
+        try:
+            yield max(self._remaining_s, 0)
+        finally:
+            self._count(-1)
+
+    def _count(self, waiters: int) -> None:
+        now = time.monotonic()
+        if self._waiters:
+            self._remaining_s -= now - self._since
+        self._since = now
+        self._waiters += waiters

@@ -1,0 +1,66 @@
+"""Decides which jobs are needed, so that each feature is examined once.
+
+A job is needed if it is the first with some feature, or if all earlier ones with that feature have failed. Until that
+is known, it stands by. So the choice depends on the order of the tests, and not on how far the examination lags behind.
+"""
+
+from collections import defaultdict
+from collections.abc import Hashable
+from enum import Enum, auto
+
+from fencepost.web.data.jobs import Features
+
+MAX_ATTEMPTS = 3
+"""How many jobs get a turn at a feature, if they cannot be examined."""
+
+
+class Need(Enum):
+    NEEDED = auto()
+    STANDING_BY = auto()
+    NEEDLESS = auto()
+
+
+class Claims:
+    """A job is known by its number, and the numbers rise."""
+
+    def __init__(self) -> None:
+        self._claimants: defaultdict[Hashable, list[int]] = defaultdict(list)
+        self._examined: set[Hashable] = set()
+        self._succeeded: set[int] = set()
+        self._failed: set[int] = set()
+
+    def is_open(self, features: Features) -> bool:
+        """Return whether another job with these features may turn out to be needed."""
+        return any(len(self._claimants[feature]) < MAX_ATTEMPTS for feature in features - self._examined)
+
+    def is_known(self, features: Features) -> bool:
+        return all(feature in self._examined or self._claimants[feature] for feature in features)
+
+    def add(self, number: int, features: Features) -> None:
+        for feature in features - self._examined:
+            if len(self._claimants[feature]) < MAX_ATTEMPTS:
+                self._claimants[feature].append(number)
+
+    def need_for(self, number: int, features: Features) -> Need:
+        queues = [self._claimants[feature] for feature in features if number in self._claimants[feature]]
+        earlier = [set(queue[: queue.index(number)]) - self._failed for queue in queues]
+        if not all(earlier):
+            return Need.NEEDED
+        return Need.NEEDLESS if all(each & self._succeeded for each in earlier) else Need.STANDING_BY
+
+    def withdraw(self, number: int, features: Features) -> None:
+        """Let no other job stand by for one that will not be tried."""
+        for feature in features:
+            if number in self._claimants[feature]:
+                self._claimants[feature].remove(number)
+
+    def settle(self, number: int, features: Features, *, is_examined: bool) -> None:
+        if is_examined:
+            self._succeeded.add(number)
+            self._examined |= features
+        else:
+            self._failed.add(number)
+
+    def has_failed(self, features: Features) -> bool:
+        """Return whether one of these was tried, and is not examined."""
+        return any(self._failed.intersection(self._claimants[feature]) for feature in features - self._examined)

@@ -1,0 +1,187 @@
+"""Keeps the checkpoints of the latest requests, and chooses the pairs among them that are worth a race.
+
+The number of pairs grows with the square of the suite, and each checkpoint is a process. So the pool has a fixed size,
+and the budget grows only with the number of requests. When a request must leave, its pairs get their turn if they are
+among the best that the budget allows. The last ones get theirs when the tests have ended.
+
+The pairs are ranked breadth first: each subject of a conflict, such as a column, gets a pair before any gets a second.
+Among equals, the endpoints go first that have been in the fewest pairs.
+A line that saves a whole row conflicts with every other writer of that table, and gets only one.
+
+Invariants
+----------
+- The choice depends only on the order in which the requests are added.
+- Two endpoints are paired at most once.
+- Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
+- Each pair with a conflict is chosen, or is counted in ``left_out``, or is another one of the same saving line.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple
+
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.footprints import (
+    Conflict,
+    ConflictKind,
+    Footprint,
+    conflicts_between,
+    conflicts_between_payloads,
+)
+from fencepost.web.data.recordings import RecordedUnit
+from fencepost.web.data.results import Pair, pair_of
+
+MIN_PAIRS = 6
+REQUESTS_PER_PAIR = 4
+"""By default, the budget is ``MIN_PAIRS``, and one more for so many requests. A pair costs about as much as one."""
+MAX_MEMBERS = 48
+"""Each member is a process and a socket. Together with those of the backlog, they stay below the usual limits."""
+MIN_MEMBERS = 8
+"""So many stay even if they exceed the bound on memory, or a large application would get no pairs."""
+MAX_MEMORY_BYTES = 4 * 2**30
+"""As for the backlog, this counts the pages that a checkpoint still shares with its test."""
+
+
+@dataclass(eq=False)
+class Member:
+    recording: RecordedUnit
+    checkpoint: Channel
+    """The channel to the checkpoint itself, from which each pair gets a new branch."""
+    memory_bytes: int
+    is_other_payload: bool
+    footprint: Footprint | None = None
+    """Known once a replay has run."""
+
+
+class _Entry(NamedTuple):
+    """What is kept of a request even after it has left."""
+
+    endpoint: str
+    test: str
+    footprint: Footprint
+    is_partner: bool
+
+
+Choice = tuple[Member, Member]
+
+
+class Pool:
+    def __init__(self, limit: int | None) -> None:
+        """``limit`` replaces the default budget."""
+        self._limit = limit
+        self._members: dict[Member, _Entry] = {}
+        self._entries: list[_Entry] = []
+        """Of all requests so far."""
+        self._requests = 0
+        self._conflicts: dict[Choice, list[Conflict]] = {}
+        """Between the members."""
+        self._seen: dict[Pair, set[Conflict]] = {}
+        """Between any two requests so far."""
+        self._taken: set[Pair] = set()
+        self._turns: Counter[Conflict] = Counter()
+
+    @property
+    def left_out(self) -> set[Pair]:
+        return {
+            pair
+            for pair, found in self._seen.items()
+            if pair not in self._taken and any(_is_open(each, self._turns) for each in found)
+        }
+
+    def exclude(self, pair: Pair) -> None:
+        """Never choose this pair. It is of one test, and is raced whatever the budget is."""
+        self._taken.add(pair)
+
+    def add(self, member: Member) -> Iterator[Choice]:
+        """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
+        assert member.footprint is not None  # without one, a request does not get here
+        entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
+        for earlier in self._entries:
+            if found := _conflicts(entry, earlier):
+                self._seen.setdefault(pair_of(entry.endpoint, earlier.endpoint), set()).update(found)
+        for other, earlier in self._members.items():
+            if found := _conflicts(entry, earlier):
+                self._conflicts[member, other] = found
+        self._entries.append(entry)
+        self._members[member] = entry
+        if not member.is_other_payload:
+            self._requests += 1
+        while self._is_overfull():
+            oldest = next(iter(self._members))
+            yield from self._take([each for each in self._best() if oldest in each[0]])
+            self._remove(oldest)
+
+    def drain(self) -> Iterator[Choice]:
+        """Like ``add``, for when no more requests will come."""
+        yield from self._take(self._best())
+        for member in list(self._members):
+            self._remove(member)
+
+    def _is_overfull(self) -> bool:
+        is_large = sum(member.memory_bytes for member in self._members) > MAX_MEMORY_BYTES
+        return len(self._members) > (MIN_MEMBERS if is_large else MAX_MEMBERS)
+
+    def _best(self) -> list[tuple[Choice, Conflict]]:
+        """Return as many pairs as are left of the budget, each with the conflict for which it is chosen."""
+        budget = MIN_PAIRS + self._requests // REQUESTS_PER_PAIR if self._limit is None else self._limit
+        turns = self._turns.copy()
+        taken = set(self._taken)
+        best = []
+        while turns.total() < budget:
+            options = [
+                (choice, conflict)
+                for choice, found in self._conflicts.items()
+                if _pair(choice) not in taken
+                for conflict in found
+                if _is_open(conflict, turns)
+            ]
+            if not options:
+                break
+            appearances = Counter(endpoint for pair in taken for endpoint in pair)
+            choice, conflict = min(options, key=partial(_rank, turns, appearances))
+            best.append((choice, conflict))
+            turns[conflict] += 1
+            taken.add(_pair(choice))
+        return best
+
+    def _take(self, chosen: list[tuple[Choice, Conflict]]) -> Iterator[Choice]:
+        for choice, conflict in chosen:
+            self._turns[conflict] += 1
+            self._taken.add(_pair(choice))
+            yield choice
+
+    def _remove(self, member: Member) -> None:
+        del self._members[member]
+        self._conflicts = {choice: found for choice, found in self._conflicts.items() if member not in choice}
+        member.checkpoint.close()
+
+
+def _is_open(conflict: Conflict, turns: Counter[Conflict]) -> bool:
+    """Return whether a conflict may get another pair. A line that saves a whole row gets only one."""
+    return conflict.kind is not ConflictKind.WHOLE_ROW or not turns[conflict]
+
+
+def _rank(
+    turns: Counter[Conflict], appearances: Counter[str], option: tuple[Choice, Conflict]
+) -> tuple[int, int, int, Pair]:
+    choice, conflict = option
+    pair = _pair(choice)
+    return turns[conflict], conflict.kind, sum(appearances[endpoint] for endpoint in pair), pair
+
+
+def _pair(choice: Choice) -> Pair:
+    return pair_of(*(member.recording.endpoint for member in choice))
+
+
+def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
+    if one.is_partner and other.is_partner:
+        return []
+    if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
+        return []  # a task cannot start before it is enqueued
+    if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):
+        found = conflicts_between_payloads(one.footprint, other.footprint)
+    else:
+        found = conflicts_between(one.footprint, other.footprint)
+    return [conflict for conflict in found if conflict.kind is not ConflictKind.ROW_ORDER or one.test == other.test]

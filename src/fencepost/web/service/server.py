@@ -1,0 +1,160 @@
+"""The process that owns the PostgreSQL server and the examiners, and hands the jobs to those.
+
+It ends, and leaves nothing behind, when the pytest process that has started it says so, or has ended.
+"""
+
+import contextlib
+import copy
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.files import allow_usual_open_files
+from fencepost.base.host.orphans import end_with_parent
+from fencepost.storage.files.directory import remove_tree
+from fencepost.storage.postgres.connection import QueryFailed
+from fencepost.storage.postgres.server import Databases, Server, choose_server
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Abandon, Advance, Await, Claim, Collect, IsKnown, Job, JobState, TestsEnded
+from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.data.options import Options
+from fencepost.web.data.results import Results
+from fencepost.web.replay.limits import NICENESS
+from fencepost.web.service.backlog import Backlog, OpenJob
+from fencepost.web.service.processes import start_module
+
+EXAMINER_DIED = "was being examined by a process that has died"
+
+
+class Service:
+    def __init__(self, directory: Path, options: Options) -> None:
+        self._directory = directory
+        self._options = options
+        self._backlog = Backlog(options)
+        self._examiners: list[subprocess.Popen[bytes]] = []
+        self._server: Server | None = None
+        self._is_stopping = False
+        self._lock = threading.Lock()
+
+    @contextlib.contextmanager
+    def running(self, listener: socket.socket) -> Iterator[None]:
+        for number in range(self._options.processes):
+            threading.Thread(target=self._feed_examiner, args=(number,), daemon=True).start()
+        threading.Thread(target=self._accept_clients, args=(listener,), daemon=True).start()
+        try:
+            yield
+        finally:
+            self._stop()
+
+    def _serve_client(self, channel: Channel) -> None:
+        with contextlib.closing(channel), contextlib.suppress(EOFError, ConnectionError):
+            while True:
+                channel.send(self._reply(*channel.receive_with_attachments()))
+
+    def _accept_clients(self, listener: socket.socket) -> None:
+        while True:
+            connection, _ = listener.accept()
+            threading.Thread(target=self._serve_client, args=(Channel(connection.detach()),), daemon=True).start()
+
+    def _reply(self, message: object, checkpoints: list[Channel]) -> object:
+        match message:
+            case Claim():
+                return self._backlog.claim(message)
+            case IsKnown():
+                return self._backlog.is_known(message.features)
+            case Job():
+                self._backlog.add(message, checkpoints)
+            case Results():
+                self._backlog.add_results(message)
+            case TestsEnded():
+                self._backlog.note_end_of_tests()
+            case Await():
+                return self._backlog.wait(message)
+            case Collect():
+                return self._backlog.results()
+        return None
+
+    def _feed_examiner(self, number: int) -> None:
+        examiner = None
+        while True:
+            taken = self._backlog.take(number)
+            try:
+                examiner = examiner or self._start_examiner()
+                state = _next_stage(examiner, taken)
+            except ConfigError as error:
+                state = _failure(taken, UnsupportedStack(f"cannot be replayed without a PostgreSQL server ({error})"))
+            except (EOFError, OSError):
+                if examiner is not None:
+                    examiner.close()
+                examiner = None
+                state = _failure(taken, InternalFailure(EXAMINER_DIED))
+            except Exception as error:  # noqa: BLE001 - pytest would wait for this job forever
+                state = _failure(taken, InternalFailure.of(error))
+            taken.close_checkpoints()
+            self._backlog.put_back(taken, state)
+
+    def _start_examiner(self) -> Channel:
+        """The server and the examiners start only when they are needed."""
+        with self._lock:
+            if self._is_stopping:
+                raise EOFError
+            process, channel = start_module("fencepost.web.examiner.process")
+            self._examiners.append(process)
+            self._server = self._server or choose_server(None)
+        channel.send((self._server, self._directory, self._options))
+        return channel
+
+    def _stop(self) -> None:
+        with self._lock:
+            self._is_stopping = True
+        for process in self._examiners:
+            process.kill()
+            process.wait()
+        remove_tree(self._directory)  # pytest may have been killed
+        if self._server is not None:
+            with contextlib.suppress(QueryFailed, ConfigError):  # then no database could be created, either
+                Databases(self._server).drop_all()
+
+
+def _next_stage(examiner: Channel, taken: OpenJob) -> JobState:
+    if taken.is_dropped:
+        examiner.ask(Abandon(taken.number))
+        return taken.state
+    message = Advance(taken.number, None if taken.stages else taken.job)
+    state: JobState | None = examiner.ask(message, taken.checkpoints)
+    return state or _failure(taken, InternalFailure(EXAMINER_DIED))  # this is its successor
+
+
+def _failure(taken: OpenJob, obstacle: NotExamined) -> JobState:
+    """Keep what the earlier stages have found. Other threads may be reading their state."""
+    state = copy.deepcopy(taken.state)
+    state.fail(taken.job, obstacle)
+    return state
+
+
+def main() -> None:
+    os.nice(NICENESS)
+    allow_usual_open_files()
+    owner, listener = Channel(int(sys.argv[1])), socket.socket(fileno=int(sys.argv[2]))
+    is_over = threading.Event()
+
+    def wait_for_owner() -> None:
+        with contextlib.suppress(EOFError):
+            owner.receive()
+        is_over.set()
+
+    # A CI runner may signal all processes of a job. And a fork that a test has left behind keeps the channel open.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: threading.Thread(target=is_over.set).start())  # `set` is not reentrant
+    end_with_parent(signal.SIGTERM)
+    with contextlib.suppress(EOFError):
+        service = Service(*owner.receive())
+        threading.Thread(target=wait_for_owner, daemon=True).start()
+        with service.running(listener):
+            is_over.wait()

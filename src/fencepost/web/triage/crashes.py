@@ -1,0 +1,170 @@
+"""Names the symptom of a crash."""
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from typing import Self
+
+from fencepost.findings.kinds import Symptom
+from fencepost.model.effects import Attempt
+from fencepost.web.data.recordings import RecordedUnit
+from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import Intent
+from fencepost.web.execution.actors import CACHED_FOR_GOOD
+from fencepost.web.execution.changes import (
+    Change,
+    Changes,
+    ChangeType,
+    inserted_tables,
+    without_times,
+    without_values,
+)
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.replay.messages import EffectKind
+from fencepost.web.triage.harm import (
+    Harm,
+    Judgment,
+    as_broken,
+    as_violation,
+    first_written,
+    is_broken,
+    lost_effects,
+    surplus_effects,
+    tables_of,
+    worst,
+)
+from fencepost.web.triage.minor import MinorChanges, View
+from fencepost.web.triage.ranking import are_statistics, ranked
+
+
+@dataclass(frozen=True, kw_only=True)
+class CrashRuns:
+    """A crash is harmless if the retry leaves what the request leaves when it is made once.
+
+    If a user has asked for the retry, it may also leave what the request leaves when it is made twice.
+    """
+
+    recording: RecordedUnit
+    once: RequestRun
+    twice: RequestRun
+    crashed: RequestRun
+    """It ends with the crash."""
+    retried: RequestRun
+    """It goes on with the retry."""
+
+    @property
+    def may_count_twice(self) -> bool:
+        return not self.recording.delivery.retry.is_automatic
+
+    def with_logs(self) -> Self:
+        return replace(
+            self,
+            once=self.once.with_logs(),
+            twice=self.twice.with_logs(),
+            crashed=self.crashed.with_logs(),
+            retried=self.retried.with_logs(),
+        )
+
+
+def judge_crash(runs: CrashRuns) -> Judgment | None:
+    """Return None if the outcome is correct. An invariant must hold even before the retry."""
+    judgment = _judge_outcome(runs)
+    broken = [run for run in (runs.crashed, runs.retried) if run.violations]
+    return as_violation(judgment, broken[0]) if broken else judgment
+
+
+def _judge_outcome(runs: CrashRuns) -> Judgment | None:
+    judgment = _judge(runs)
+    if not isinstance(judgment, Harm) and isinstance(in_logs := _harm_to_rows(runs.with_logs()), Harm):
+        judgment = replace(in_logs, rule=Rule.LOG)
+    if judgment is None:
+        is_correct = runs.retried.declared_changes in (runs.once.declared_changes, runs.twice.declared_changes)
+        return None if is_correct else Rule.DECLARED
+    if _is_failed_login(runs):
+        return Rule.FAILED_LOGIN
+    # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
+    is_served = runs.recording.intent is Intent.READ and runs.retried.outlines[-1] == runs.once.outlines[0]
+    if is_served and isinstance(judgment, Harm) and judgment.is_error:
+        return replace(judgment, rule=Rule.LOOKUP)
+    return judgment
+
+
+def _judge(runs: CrashRuns) -> Judgment | None:
+    outside = _harm_to_outside(runs)
+    judgment = worst([_harm_to_rows(runs), outside and ranked(outside, [runs.once], runs.recording.intent)])
+    if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
+        return _as_broken_by_crash(judgment, runs)
+    return judgment
+
+
+def _is_failed_login(runs: CrashRuns) -> bool:
+    changes = runs.crashed.changes
+    has_used_code = bool(runs.once.results[0].logins and changes and not inserted_tables(changes))
+    return has_used_code and not runs.retried.results[-1].has_failed
+
+
+def _may_break(runs: CrashRuns) -> bool:
+    """If all or none of the rows are stored, only the session can make the retry differ, and that does not last."""
+    changes = runs.crashed.changes
+    is_halfway = bool(changes) and changes != runs.once.changes
+    return is_halfway or any(CACHED_FOR_GOOD in action.marks for action in runs.crashed.execution.actions)
+
+
+def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
+    """If the request has set a flag that it would have cleared again, that is the cause."""
+    crashed = runs.crashed
+    broken = as_broken(judgment, crashed)
+    lasting = {change.cell for change in runs.once.changes}
+    flags = {
+        change.table for change in crashed.changes if change.verb is ChangeType.UPDATE and change.cell not in lasting
+    }
+    return replace(broken, subject=first_written(crashed, flags), is_stuck=True) if flags else broken
+
+
+def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
+    def judge(view: View) -> Judgment | None:
+        judgment = _compare_rows(runs, view)
+        return judgment and ranked(judgment, [runs.once], runs.recording.intent)
+
+    return MinorChanges.of([runs.once], runs.retried.changes, runs.once, runs.twice).judge(judge)
+
+
+def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:
+    changes, once, twice, crashed = (view(run.changes) for run in (runs.retried, runs.once, runs.twice, runs.crashed))
+    if changes == once or (runs.may_count_twice and changes == twice):
+        return None
+    if not crashed or (runs.may_count_twice and not once - crashed):
+        return Rule.ATOMIC_CRASH
+    counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
+    expected = twice if runs.may_count_twice and counts_as_second else once
+    extra, missing = changes - expected, expected - changes
+
+    def harm(symptom: Symptom, run: RequestRun, about: Changes) -> Harm:
+        return Harm(symptom, first_written(run, tables_of(about)), extra, missing)
+
+    unwritten = without_values(once) - without_values(changes)
+    if lost := Counter(change for change in without_times(missing) if Change(change.verb, *change.cell) in unwritten):
+        return harm(Symptom.HALF_DONE, runs.once, lost)
+    if numbers := Counter(change for change in extra if change.is_numeric):
+        return harm(Symptom.APPLIED_TWICE, runs.once, numbers)
+    if extra:
+        return harm(Symptom.LEFTOVERS, runs.retried, extra)
+    return harm(Symptom.HALF_DONE, runs.once, missing)
+
+
+def _harm_to_outside(runs: CrashRuns) -> Judgment | None:
+    crashed, retried, once = runs.crashed, runs.retried, runs.once
+    if runs.may_count_twice and crashed.changes == once.changes and retried.changes != once.changes:
+        return None  # the retry counts as a second request, as it would if only the response had been lost
+    attempts = [Attempt(calls) for calls in retried.effect_calls]
+    repeated = surplus_effects(retried, attempts, once)
+    was_rolled_back = any(statement.is_abandoned and statement.effects.writes for statement in crashed.statements)
+    for effect in sorted(repeated, key=lambda each: each.kind is not EffectKind.CALL):
+        if effect.kind is EffectKind.CALL:  # a transaction cannot help with this; an idempotency key can
+            return Harm(Symptom.EFFECT_TWICE, effect.call.name, effect=effect)
+        if was_rolled_back:
+            return Harm(Symptom.EFFECT_BEFORE_COMMIT, effect.call.name, effect=effect)
+        if effect.kind is EffectKind.MAIL and crashed.changes != once.changes:
+            return Harm(Symptom.MAIL_TWICE, effect.call.name, effect=effect)
+    if lost := lost_effects(retried, attempts, once):
+        return Harm(Symptom.EFFECT_LOST, lost[0].call.name, effect=lost[0])
+    return Rule.REQUEUED if repeated else None

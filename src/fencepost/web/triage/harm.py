@@ -1,0 +1,138 @@
+"""What a race or a crash has done wrong."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from fencepost.findings.kinds import Kind, Symptom
+from fencepost.model.effects import Attempt
+from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.data.units import Reason
+from fencepost.web.execution.changes import Change, Changes, without_times
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.replay.messages import Effect
+
+THE_CACHE = "the cache"
+"""The subject of a harm that involves no table."""
+
+_PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
+
+
+@dataclass(frozen=True)
+class Harm:
+    symptom: Symptom
+    subject: str
+    """The table or the effect that is wrong."""
+    extra: Changes = field(default_factory=Counter)
+    """The changes that the nearest serial order does not make."""
+    missing: Changes = field(default_factory=Counter)
+    effect: Effect | None = None
+    is_stuck: bool = False
+    """Whether a crash has left a flag that is meant to be set only while the request runs."""
+    invariant: str = ""
+    """The name of the one that is broken, if any."""
+    follower: str = ""
+    """The endpoint that is broken, if that is another one."""
+    rule: Rule = Rule.HARM
+    former_subject: str = ""
+    """The table that release 0.6 has named for this outcome, if that may be another one."""
+
+    def __post_init__(self) -> None:
+        assert self.rule.rank is not Rank.DISMISSED  # a dismissal is a bare rule
+
+    @property
+    def is_error(self) -> bool:
+        return self.rule.rank is Rank.ERROR
+
+    @property
+    def is_damage(self) -> bool:
+        """Whether it is an error that lasts. A mere exception must not end the search for one."""
+        return self.is_error and self.rule is not Rule.EXCEPTION
+
+    @property
+    def is_only_in_responses(self) -> bool:
+        return self.symptom is Symptom.ACCEPTED_TWICE and not self.extra
+
+    @property
+    def cause(self) -> Hashable:
+        return self.symptom, self.subject, self.rule.rank, self.invariant
+
+    @property
+    def affects(self) -> frozenset[str]:
+        """See ``Finding.affects``."""
+        if self.rule is Rule.EXCEPTION:
+            return frozenset({"response"})
+        changes = self.extra + self.missing
+        names = {_name_of(change) for change in without_times(changes) or changes}
+        if self.invariant:
+            names.add(f"invariant {self.invariant}")
+        return frozenset(names or {self.subject})
+
+
+def _name_of(change: Change) -> str:
+    """Return its column, or the table of a whole row. The keys within a JSON column are data, and are left out."""
+    column = _PATH_IN_COLUMN.sub("", change.column)
+    return f"{change.table}.{column}" if column else change.table
+
+
+Judgment = Harm | Rule
+"""What triage makes of a rejected outcome: a harm, or the rule that dismisses it."""
+
+
+def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
+    """The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first."""
+
+    def mildness(judgment: Judgment) -> tuple[Rank, int]:
+        if isinstance(judgment, Rule):
+            return judgment.rank, 0
+        return judgment.rule.rank, judgment.symptom.rank
+
+    found = [judgment for judgment in judgments if judgment is not None]
+    return min(found, key=mildness) if found else None
+
+
+def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
+    """Return whether the last request of a run gets a response that no request gets in these serial runs."""
+    usual = {outline for reference in references for outline in reference.outlines}
+    # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
+    repeats = [reference.results[-1].response for reference in references]
+    ends_login = any(response and response.reason is Reason.LOGGED_OUT for response in repeats)
+    return run.outlines[-1] not in usual and (run.results[-1].has_failed or not ends_login)
+
+
+def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
+    """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
+    if isinstance(judgment, Harm):
+        return replace(judgment, symptom=Symptom.BROKEN, rule=Rule.HARM)
+    return Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
+
+
+def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
+    """Return the harm of a run that has broken an invariant. The user's word goes before any rule of triage."""
+    name = min(run.violations)
+    if isinstance(judgment, Harm) and judgment.subject in run.observation.changed_tables:
+        return Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
+    subject = first_written(run, tables_of(run.changes) or run.observation.changed_tables)
+    return Harm(Symptom.BROKEN_INVARIANT, subject, invariant=name)
+
+
+def surplus_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
+    return [run.effect_of(each.effect) for each in found if each.kind is not Kind.LOST_EFFECT]
+
+
+def lost_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
+    return [reference.effect_of(each.effect) for each in found if each.kind is Kind.LOST_EFFECT]
+
+
+def tables_of(changes: Changes) -> set[str]:
+    return {change.table for change in changes}
+
+
+def first_written(run: RequestRun, tables: Collection[str]) -> str:
+    """Return the one of these tables that the run writes first. One that is contended goes before any other."""
+    tables = run.testbed.contended.intersection(tables) or tables
+    written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]
+    return next((table for table in written if table in tables), min(tables, default=""))

@@ -1,0 +1,259 @@
+"""Names the symptom of a race."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.findings.kinds import Symptom
+from fencepost.model.effects import Attempt
+from fencepost.races.statements import Statement
+from fencepost.web.data.findings import Scenario
+from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.execution.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.replay.messages import EffectKind
+from fencepost.web.triage.answers import words_of
+from fencepost.web.triage.baseline import Baseline, write_differently
+from fencepost.web.triage.failures import failure_of, locked_by
+from fencepost.web.triage.harm import (
+    Harm,
+    Judgment,
+    as_violation,
+    first_written,
+    lost_effects,
+    surplus_effects,
+    tables_of,
+    worst,
+)
+from fencepost.web.triage.minor import MinorChanges, View, trails_of
+from fencepost.web.triage.ranking import ranked, rule_for_claim, rule_for_duplicate
+
+
+def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
+    """No serial order may explain the race, unless it has broken an invariant."""
+    judgment = _judge_outcome(race, baseline, scenario)
+    return as_violation(judgment, race) if race.violations else judgment
+
+
+def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
+    judgment = _judge(race, baseline, scenario)
+    if isinstance(judgment, Harm):
+        return judgment
+    in_logs = _judge(race.with_logs(), baseline.with_logs(), scenario)
+    if isinstance(in_logs, Harm):
+        return replace(in_logs, rule=Rule.LOG)
+    if judgment is not None:
+        return judgment
+    if not all(baseline.accepted(race)) and all(race.outlines != run.outlines for run in baseline.serial):
+        return Rule.CLEAN_REFUSAL
+    if all(race.declared_changes != run.declared_changes for run in baseline.serial):
+        return Rule.DECLARED
+    return Rule.SHARED_SESSION if baseline.accepts_too_many(race) else Rule.INCIDENTAL
+
+
+def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+    accepts_too_many = baseline.accepts_too_many(race)
+    one_gives_way = accepts_too_many and _one_gives_way(race, baseline)
+    if accepts_too_many and not one_gives_way and _both_gain(race, baseline, scenario):
+        return _gained_twice(race, baseline)
+
+    found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
+    outside = [ranked(each, baseline.alone, baseline.recording.intent) for each in found if each]
+    judgment = worst([*outside, _harm_to_rows(race, baseline, scenario)])
+    if one_gives_way:
+        return worst([judgment, Rule.NO_GAIN])
+    claim = _claimed_twice(race, baseline) if accepts_too_many else None
+    # Other harm of the same rank says more than a claim, which shows only in the responses.
+    if isinstance(claim, Harm) and isinstance(judgment, Harm) and judgment.rule.rank <= claim.rule.rank:
+        return judgment
+    return worst([judgment, claim])
+
+
+def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
+    """A request that was refused may count as not having run."""
+    accepted = baseline.accepted(race)
+    allowed = [run.changes for run in baseline.serial]
+    allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if not accepted[actor]]
+    return allowed if any(accepted) else [*allowed, Counter()]
+
+
+def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
+    """Return whether a request that is answered as a success has skipped what a refusal skips, and so gains nothing.
+
+    That is not so if it makes all of its writes, and merely ignores that their conditions match no row.
+    """
+    if sum(each.logins for each in race.results) > sum(each.logins for each in baseline.serial[0].results):
+        return False
+    for actor, serial in enumerate(reversed(baseline.serial)):  # the order in which that actor comes second
+        refused = {table for each in _writes(serial, actor) for table in each.effects.written_tables}
+        gains = baseline.alone[actor].data_tables - refused
+        usual = [each for each in _writes(baseline.alone[actor], 0) if each.effects.written_tables & gains]
+        made = [each for each in _writes(race, actor) if each.effects.written_tables & gains]
+        if len(made) < len(usual) and not any(each.has_changed_rows for each in made):
+            return True
+    return False
+
+
+def _writes(run: RequestRun, actor: int) -> list[Statement]:
+    return [each for each in run.statements if each.actor == actor and each.has_committed_writes]
+
+
+def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+    """Return whether two requests that were both accepted have each got something that only one should have."""
+    changes = race.changes
+    if not changes:
+        return False
+    if scenario is not Scenario.DOUBLE_SUBMIT and write_differently(baseline.alone):
+        return True
+    if scenario is Scenario.DOUBLE_SUBMIT and race.testbed.contended:
+        return True  # there was enough for only one
+    serial = baseline.serial[0]
+    bodies = {words_of(result) for result in race.results if result.response and result.response.is_json}
+    has_two_secrets = len(bodies) > 1 and any(change.verb is not ChangeType.INSERT for change in changes)
+    has_more_logins = sum(each.logins for each in race.results) > sum(each.logins for each in serial.results)
+    surplus = inserted_tables(changes) - inserted_tables(serial.changes)
+    return has_two_secrets or has_more_logins or bool(surplus.keys() - trails_of(baseline.alone, serial))
+
+
+def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
+    """The subject is what was gained. A request may first write something else, such as the time of its visit."""
+    changes = race.changes
+    expected = baseline.nearest(changes).changes
+    extra, missing = changes - expected, expected - changes
+    written = tables_of(changes)
+    gained = tables_of(without_times(extra)) | (written & race.testbed.contended)
+    subject = first_written(race, gained or written)
+    return Harm(Symptom.ACCEPTED_TWICE, subject, extra, missing, former_subject=first_written(race, written))
+
+
+def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
+    """Both requests have made the write that should have stopped the second one, and only the responses show it."""
+    changes = race.changes
+    updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
+    # Moving a time, as a cooldown does, is not among the changes.
+    tables = tables_of(without_times(updates) or updates or changes) or race.data_tables
+    refusal = baseline.serial[0].results[1].response
+    if not tables or refusal is None:
+        return None
+    rule = rule_for_claim(race, baseline.recording, refusal)
+    if rule.rank is Rank.DISMISSED:
+        return rule
+    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
+
+
+def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+    def judge(view: View) -> Judgment | None:
+        found = _compare_rows(race, baseline, scenario, view)
+        return worst(ranked(each, baseline.alone, baseline.recording.intent) for each in found)
+
+    changes = race.changes
+    return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes), baseline.serial[0]).judge(judge)
+
+
+def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view: View) -> Sequence[Judgment]:
+    """Return several harms if it takes their ranks to choose between them."""
+    changes = view(race.changes)
+    expected = min(map(view, _allowed_changes(race, baseline)), key=lambda each: distance(each, changes))
+    if changes == expected:
+        return []
+    extra, missing = changes - expected, expected - changes
+
+    def harm(symptom: Symptom, about: Changes) -> Harm:
+        return Harm(symptom, first_written(race, tables_of(without_times(about) or about)), extra, missing)
+
+    if any(_has_failed(race, baseline, actor) for actor in (0, 1)):
+        only_adds_rows = not missing and all(change.verb is ChangeType.INSERT for change in extra)
+        return [harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)]
+    if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
+        return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
+    alone = [view(run.changes) for run in baseline.alone]
+    numbers = Counter(change for change in extra if change.is_numeric and not any(change in each for each in alone))
+    found = [harm(Symptom.APPLIED_TWICE, numbers)] if numbers else []
+    if surplus := inserted_tables(changes) - inserted_tables(expected):
+        rules = {table: rule_for_duplicate(table, surplus, baseline) for table in surplus}
+        table = first_written(race, [table for table, rule in rules.items() if rule.rank is Rank.ERROR] or surplus)
+        found.append(Harm(Symptom.DUPLICATE_ROWS, table, extra, missing, rule=rules[table]))
+        return [replace(each, former_subject=harm(each.symptom, extra).subject) for each in found]
+    if found:
+        return found
+    if scenario is Scenario.DOUBLE_SUBMIT and changes == alone[0]:
+        return [Rule.SECOND_CLICK]
+    if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
+        return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
+    return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
+
+
+def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
+    """A request that makes all of its writes has not failed, even if the data then redirects it to another page."""
+    if baseline.accepted(race)[actor]:
+        return False
+    alone = baseline.alone[actor]
+    response, usual = race.results[actor].response, alone.results[0].response
+    if not (response and response.is_redirect and usual and usual.is_redirect):
+        return True
+    return [each.request.stack for each in _writes(race, actor)] != [each.request.stack for each in _writes(alone, 0)]
+
+
+def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:
+    """Return a missing change of a cell that has the value which one of the requests leaves by itself."""
+
+    def value_in(some: Changes, wanted: Change) -> str:
+        return next((change.after for change in some if change.cell == wanted.cell), wanted.before)
+
+    for change in sorted(missing):
+        # If a user asks for the same text or flag twice, it does not matter which request wins.
+        counts = change.is_numeric or (change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
+        is_overwritten = any(value_in(changes, change) == value_in(run.changes, change) for run in baseline.alone)
+        if counts and is_overwritten:
+            return change
+    return None
+
+
+def _attempts(race: RequestRun, baseline: Baseline) -> list[Attempt]:
+    return [Attempt(*each) for each in zip(race.effect_calls, baseline.accepted(race), strict=True)]
+
+
+def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
+    by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
+    if not all(by_order):
+        return None
+    effect = min(by_order[0], key=lambda each: each.kind is EffectKind.MAIL)
+    symptom = Symptom.MAIL_TWICE if effect.kind is EffectKind.MAIL else Symptom.EFFECT_TWICE
+    return Harm(symptom, effect.call.name, effect=effect)
+
+
+def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
+    """Each request may have left it to the other one, like a mail that is due when the last item is done."""
+    if not all(baseline.accepted(race)) or all(race.changes != run.changes for run in baseline.serial):
+        return None
+    by_order = [lost_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
+    if not all(by_order):
+        return None
+    effect = by_order[0][0]
+    return Harm(Symptom.EFFECT_LOST, effect.call.name, effect=effect)
+
+
+def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
+    def errors(run: RequestRun) -> int:
+        return sum(result.has_failed for result in run.results)
+
+    if errors(race) <= max(map(errors, baseline.serial)):
+        return None
+    failed = [statement for statement in race.statements if statement.response.error]
+    tables = {region.name for statement in failed[-1:] for region in statement.effects.regions}
+    changes = race.changes
+    former_subject = first_written(race, tables or tables_of(changes))
+    failure = failure_of(race)
+    if failure is None:  # the application has chosen that answer
+        return Harm(Symptom.SERVER_ERROR, former_subject)
+    subject = first_written(race, tables or tables_of(without_times(changes) or changes))
+    locks = [locked_by(order.wanted) for order in failure.lock_orders]  # which side fails depends on the schedule
+    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    return Harm(
+        Symptom.SERVER_ERROR,
+        min(locks, default=subject),
+        changes - expected,
+        expected - changes,
+        rule=Rule.EXCEPTION,
+        former_subject=former_subject,
+    )

@@ -1,0 +1,181 @@
+"""Different requests race if their footprints conflict, whichever tests have made them."""
+
+import json
+import random
+from itertools import combinations
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+import sqlalchemy
+
+from fencepost.schedules.footprints import Region
+from fencepost.storage.postgres.server import choose_server
+from fencepost.web.data.footprints import Footprint, conflicts_between
+from fencepost.web.data.obstacles import Blocked, InternalFailure
+from fencepost.web.data.results import pair_of
+from fencepost.web.data.translation import Swap
+from fencepost.web.execution.changes import assigned_columns
+from fencepost.web.scenarios.pairs.staging import OWN_LOCKS, _works_alone
+from fencepost.web.service import pool as pools
+from fencepost.web.service.pool import Member, Pool
+
+EXPECTED = {
+    ("cancel", "pay"): "both requests are accepted where only one should be",
+    ("edit_sign",): "with different payloads, an update of market_sign is lost",
+    ("add_jar", "remove_shelf"): "one fails with IntegrityError on the constraint market_jar_shelf_id_",
+    ("open_stand", "stamp_permit"): "locks market_permit and then market_stand",
+    ("transfer",): "they deadlock, since they lock rows of market_till in opposite orders",
+}
+
+
+def views_of(endpoints):
+    return tuple(sorted(name.split("/")[1] for name in endpoints))
+
+
+def check_findings(outcome):
+    messages = {views_of(each["endpoints"]): each["message"] for each in outcome.report["findings"] if each["harmful"]}
+    assert messages.keys() == EXPECTED.keys()
+    for views, text in EXPECTED.items():
+        assert text in messages[views]
+    (unstaged,) = outcome.report["pairs"]["not_staged"]
+    assert (views_of(unstaged["endpoints"]), unstaged["reason"]) == (("discard", "sell"), OWN_LOCKS)
+    assert "pairs:    5 raced, 1 could not be staged" in outcome.summary
+
+
+def test_requests_of_different_tests_race_on_the_same_rows(project):
+    outcome = project("django_pairs").run()
+    check_findings(outcome)
+    (deadlock,) = [each for each in outcome.report["findings"] if "market_permit" in each["message"]]
+    assert {line["location"]["function"] for line in deadlock["lines"]} == {"open_stand", "stamp_permit"}
+    assert deadlock["reproduce"].endswith("test_other.py::test_stamping test_one.py::test_opening")
+
+
+@pytest.mark.slow
+def test_the_tests_may_run_on_postgresql_and_in_different_workers(project, monkeypatch):
+    server = choose_server(None)
+    database = f"{server.run_name}_pairs"  # Django creates one for each worker, and drops it
+    url = sqlalchemy.make_url(server.url.text)
+    address = {"HOST": url.host or url.query["host"], "PORT": url.port, "USER": url.username, "PASSWORD": url.password}
+    monkeypatch.setenv("DATABASE", json.dumps({"ENGINE": "django.db.backends.postgresql", "NAME": database, **address}))
+    check_findings(project("django_pairs").run("-n2", "--dist=loadfile"))
+
+
+@pytest.mark.slow
+def test_the_regression_tests_of_pairs_pass_after_the_fixes(project):
+    market = project("django_pairs")
+    market.keep_regression_tests(market.run("-k", "paying or canceling or opening or stamping or the_title or color"))
+    failures, passes = market.run_regression_tests()
+    assert (len(failures), passes) == (3, 0)
+    market.edit(
+        [
+            ("market/views.py", "def cancel(", "@transaction.atomic\ndef cancel("),
+            ("market/views.py", "Order.objects.get(", "Order.objects.select_for_update().get("),
+            ("market/views.py", "Permit.objects.select_for_update().get(", "Permit.objects.get("),
+            ("market/views.py", "sign.save()", "sign.save(update_fields=list(request.POST))"),
+        ]
+    )
+    assert market.run_regression_tests() == ([], 3)
+
+
+class Checkpoint:
+    is_open = True
+
+    def close(self):
+        self.is_open = False
+
+
+def member_with(endpoint, footprint, *, is_partner=False):
+    recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner)
+    return Member(recording, Checkpoint(), memory_bytes=0, is_other_payload=False, footprint=footprint)
+
+
+def chosen_by(pool, members):
+    chosen = []
+    for step in [*(pool.add(member) for member in members), pool.drain()]:
+        for choice in step:
+            assert all(member.checkpoint.is_open for member in choice)
+            chosen.append(pair_of(*(member.recording.endpoint for member in choice)))
+    return chosen
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize("seed", range(20))
+def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
+    monkeypatch.setattr(pools, "MAX_MEMBERS", 5)
+    rng = random.Random(seed)
+
+    def tables():
+        return frozenset(rng.sample("abcdef", rng.randint(0, 2)))
+
+    members = [
+        member_with(
+            str(number), Footprint(read=tables(), inserted=tables(), changed=frozenset((t, "x") for t in tables()))
+        )
+        for number in range(rng.randint(1, 30))
+    ]
+    limit = rng.randint(0, 10)
+    pool = Pool(limit)
+    chosen = chosen_by(pool, members)
+    conflicting = {
+        pair_of(one.recording.endpoint, other.recording.endpoint)
+        for one, other in combinations(members, 2)
+        if conflicts_between(one.footprint, other.footprint)
+    }
+    assert len(set(chosen)) == len(chosen) <= limit
+    assert sorted([*chosen, *pool.left_out]) == sorted(conflicting)
+    assert not any(member.checkpoint.is_open for member in members)
+
+
+@pytest.mark.unit
+def test_partners_are_paired_only_with_affected_requests():
+    footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
+    members = [member_with(name, footprint, is_partner=name != "edited") for name in ("before", "edited", "later")]
+    pool = Pool(None)
+    assert chosen_by(pool, members) == [("before", "edited"), ("edited", "later")]
+    assert not pool.left_out
+
+
+@pytest.mark.unit
+def test_a_line_that_saves_a_whole_row_gets_one_pair():
+    saver = member_with("saver", Footprint(written_back={("t", "a"): "line", ("t", "b"): "line"}))
+    others = [member_with(column, Footprint(changed=frozenset({("t", column)}))) for column in "ab"]
+    pool = Pool(None)
+    assert chosen_by(pool, [saver, *others]) == [("a", "saver")]
+    assert not pool.left_out
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(("events", "pairs"), [("12", [("hook",)]), ("11", [])])
+def test_two_payloads_are_paired_if_they_have_only_some_new_rows_in_common(events, pairs):
+    tables = frozenset({"event", "transfer"})
+    sought = [frozenset({Region.of("event", id=event), Region.of("transfer", id="1")}) for event in events]
+    members = [member_with("hook", Footprint(read=tables, inserted=tables, sought=each)) for each in sought]
+    assert chosen_by(Pool(None), members) == pairs
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize("seed", range(20))
+def test_a_swap_permutes_its_values(seed):
+    rng = random.Random(seed)
+    wanted = dict(zip(rng.sample("abcdefgh", 4), rng.sample("abcdefgh", 4), strict=True))
+    swap = Swap({}, {"t.id": wanted})
+    values = swap["t.id"]
+    assert wanted.items() <= values.items()
+    assert sorted(values) == sorted(values.values())
+    assert all(swap.inverse["t.id"][new] == old for old, new in values.items())
+
+
+@pytest.mark.unit
+def test_a_bug_of_fencepost_is_not_taken_for_rows_that_do_not_fit():
+    def failing_with(obstacle):
+        return SimpleNamespace(run=mock.Mock(side_effect=obstacle), recover=lambda _parts: None)
+
+    assert not _works_alone(failing_with(Blocked("connects to a server")), None)
+    with pytest.raises(InternalFailure):
+        _works_alone(failing_with(InternalFailure("has hit a bug")), None)
+
+
+@pytest.mark.unit
+def test_only_the_set_clause_assigns():
+    assert assigned_columns("""UPDATE t SET "a" = 'x = 1 WHERE', b=2 WHERE c = 3""") == {"a", "b"}

@@ -1,0 +1,140 @@
+"""Which jobs the service has examined, in which order, and when the tests wait."""
+
+import contextlib
+import random
+
+import pytest
+
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Await, Claim, Goal, Job, JobState
+from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.options import Options
+from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
+from fencepost.web.service import backlog as backlogs
+from fencepost.web.service.backlog import CUT_SHORT, NOT_REACHED, PASSED_OVER, Backlog
+from fencepost.web.service.claims import MAX_ATTEMPTS
+
+pytestmark = pytest.mark.unit
+
+
+def job_for(*endpoints, features=None, **details):
+    requests = [
+        RecordedUnit(endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}))
+        for name in endpoints
+    ]
+    return Job(requests=requests, features=frozenset(features or [endpoints]), **details)
+
+
+def submit(backlog, *endpoints, checkpoints=(), **details):
+    job = job_for(*endpoints, **details)
+    if backlog.claim(Claim(job.features, job.endpoint)):
+        backlog.add(job, checkpoints)
+
+
+def advance(backlog, *, examiner=0, stages=1, failing=()):
+    """Run one stage, and return the endpoint of its job."""
+    taken = backlog.take(examiner)
+    state = JobState(is_examined=True, is_finished=taken.stages + 1 == stages or taken.job.is_pair)
+    if taken.job.endpoint in failing:
+        state = JobState()
+        state.fail(taken.job, NotExamined("fails"))
+    backlog.put_back(taken, state)
+    return taken.job.endpoint
+
+
+def is_reached(backlog, goal):
+    return backlog.wait(Await(goal, timeout_s=0)).may_go_on
+
+
+def drain(backlog, **details):
+    order = []
+    while not is_reached(backlog, Goal.END):
+        order.append(advance(backlog, **details))
+    return order
+
+
+def obstacles(results):
+    return {name: list(map(str, endpoint.obstacles)) for name, endpoint in results.endpoints.items()}
+
+
+def test_each_request_has_a_stage_before_any_has_two_and_fixtures_come_last():
+    backlog = Backlog(Options())
+    submit(backlog, "fixture", is_of_fixture=True)
+    submit(backlog, "pair", "a")
+    submit(backlog, "a")
+    submit(backlog, "b")
+    assert drain(backlog, stages=2) == ["a", "b", "fixture", "pair", "a", "b", "fixture"]
+
+
+def test_a_job_stays_with_the_examiner_that_has_begun_it():
+    backlog = Backlog(Options(processes=2))
+    submit(backlog, "a")
+    submit(backlog, "b")
+    assert [advance(backlog, examiner=number, stages=2) for number in (0, 1, 1, 0)] == ["a", "b", "b", "a"]
+
+
+def test_a_similar_request_stands_by_and_is_released_when_it_is_not_needed():
+    backlog = Backlog(Options())
+    ours, theirs = Channel.pair()
+    submit(backlog, "a", features="xy")
+    submit(backlog, "b", features="x")
+    submit(backlog, "c", features="x", checkpoints=[theirs])
+    assert drain(backlog, failing={"a"}) == ["a", "b"]
+    assert obstacles(backlog.results()) == {"a": ["fails"]}
+    with contextlib.closing(ours), pytest.raises(EOFError):
+        ours.receive()
+
+
+def test_an_endpoint_is_not_covered_by_requests_that_were_not_examined():
+    backlog = Backlog(Options())
+    for name in "a" * MAX_ATTEMPTS + "b":
+        submit(backlog, name, features="x")
+    assert drain(backlog, failing={"a"}) == ["a"] * MAX_ATTEMPTS
+    assert obstacles(backlog.results()) == {"a": ["fails"], "b": [PASSED_OVER]}
+
+
+@pytest.mark.parametrize("seed", range(200))
+def test_the_same_jobs_are_examined_however_far_the_examination_lags_behind(seed):
+    generator = random.Random(seed)
+    jobs = {f"job {number}": generator.sample("vwxyz", generator.randint(1, 3)) for number in range(12)}
+    failing = {name for name in jobs if generator.random() < 0.6}
+
+    def examined(lag):
+        backlog = Backlog(Options())
+        order = []
+        for name, features in jobs.items():
+            submit(backlog, name, features=features)
+            while generator.random() >= lag and not is_reached(backlog, Goal.END):
+                order.append(advance(backlog, failing=failing))
+        return sorted(order + drain(backlog, failing=failing))
+
+    assert examined(lag=0) == examined(lag=0.7) == examined(lag=1)
+
+
+def test_the_tests_wait_while_the_checkpoints_may_take_too_much_memory():
+    backlog = Backlog(Options())
+    for name in "abc":
+        assert is_reached(backlog, Goal.ROOM)
+        submit(backlog, name, memory_bytes=backlogs.MAX_MEMORY_BYTES * 2 // 5)
+    assert not is_reached(backlog, Goal.ROOM)
+    advance(backlog)
+    assert is_reached(backlog, Goal.ROOM)
+
+
+def test_out_of_time_nobody_waits_and_the_job_that_has_had_most_makes_room(monkeypatch):
+    monkeypatch.setattr(backlogs, "MAX_JOBS", 3)
+    backlog = Backlog(Options(max_time_s=0.001))
+    submit(backlog, "a")
+    submit(backlog, "b")
+    advance(backlog, stages=2)
+    assert not backlog.results().is_out_of_time
+    assert backlog.wait(Await(Goal.END, timeout_s=600)).may_go_on
+    submit(backlog, "c")
+
+    taken = backlog.take(0)
+    assert (taken.job.endpoint, taken.is_dropped) == ("a", True)
+    backlog.put_back(taken, taken.state)
+    advance(backlog)
+    results = backlog.results()
+    assert obstacles(results) == {"a": [CUT_SHORT], "c": [NOT_REACHED]}
+    assert (results.unfinished, results.is_out_of_time) == (2, True)
