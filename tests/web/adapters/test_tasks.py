@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import parse_functions
-from fencepost.web.replay.effects.names import lock_among
+from fencepost.web.replay.effects.mocks import lock_among
 
 CELERY = "task depot.celery_tasks."
 OTHERS = "task depot.other_tasks."

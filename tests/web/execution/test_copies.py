@@ -22,14 +22,12 @@ from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.storage.sql.effects import Isolation
-from fencepost.web.adapters.orms.alembic import NOT_MIGRATED, alembic_caveats
-from fencepost.web.adapters.orms.sqlalchemy_tables import declarations_for
+from fencepost.web.adapters.orms.sqlalchemy_tables import NOT_MIGRATED, alembic_caveats, declarations_for
 from fencepost.web.data.obstacles import Blocked, NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.schemas import THE_COPY, Declarations, TableName, missing_extension
-from fencepost.web.execution.database.copies import Copies
-from fencepost.web.execution.database.literals import literal_for
-from fencepost.web.execution.workspace import Workspace
+from fencepost.web.execution.database.copies import Copies, literal_for
+from fencepost.web.execution.replayer import Workspace
 from fencepost.web.recording.snapshots import take_snapshot
 
 

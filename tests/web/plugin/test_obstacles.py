@@ -13,8 +13,7 @@ from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, 
 from fencepost.web.data.options import Options
 from fencepost.web.examiner.examination import Examination, as_obstacle
 from fencepost.web.examiner.process import Examiner
-from fencepost.web.execution.replayer import receive
-from fencepost.web.execution.workspace import Workspace
+from fencepost.web.execution.replayer import Workspace, receive
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
 from tests.web.service.test_backlog import job_for, obstacles

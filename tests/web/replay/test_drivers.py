@@ -5,7 +5,7 @@ from unittest import mock
 
 import pytest
 
-from fencepost.web.replay.sockets import exempt_from_patches
+from fencepost.web.replay.sandbox import exempt_from_patches
 from tests.web.conftest import Project
 from tests.web.replays import in_replay
 

@@ -18,7 +18,7 @@ import responses
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import parse_effects
 from fencepost.web.replay.effects import report_effects
-from fencepost.web.replay.effects.names import kind_of_effect
+from fencepost.web.replay.effects.mocks import kind_of_effect
 from fencepost.web.replay.messages import EffectKind
 from tests.web.replays import in_replay, is_untouched
 

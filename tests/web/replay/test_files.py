@@ -14,7 +14,7 @@ import pytest
 
 from fencepost.storage.files.directory import remove_tree, snapshot_directory
 from fencepost.web.adapters.orms.base import Address
-from fencepost.web.replay.files import births
+from fencepost.web.replay.files import layers
 from fencepost.web.replay.files.overlay import Overlay, execution_directory
 from fencepost.web.replay.files.patches import FilePatches
 from fencepost.web.replay.sandbox import ReplaySandbox
@@ -50,7 +50,7 @@ class Replays:
 
     def run(self, function, *, began_ns=None):
         def replay(link):
-            births._last_fork.time_ns = began_ns
+            layers._last_fork.time_ns = began_ns
             ReplaySandbox(
                 Address(host=self._scratch, port=1, user="", password="", database=""), self._scratch, link.block
             )

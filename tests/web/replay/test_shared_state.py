@@ -11,7 +11,7 @@ import redis
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
 from fencepost.web.data.obstacles import NotExamined
-from fencepost.web.execution import redis_server
+from fencepost.web.execution import redis as redis_server
 from fencepost.web.recording import redis as recording_redis
 from fencepost.web.recording.traces import RequestTrace
 from tests.web.replays import is_untouched

@@ -13,8 +13,8 @@ from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import EndpointResult, Exploration, Results
 from fencepost.web.data.rules import Rule
+from fencepost.web.reporting.reach import Scope
 from fencepost.web.reporting.report import Report, ReportOptions
-from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.terminal import summary_lines
 
 TEST = "test_shop.py::test_buy"

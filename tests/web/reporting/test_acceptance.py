@@ -16,8 +16,8 @@ from fencepost.web.data.findings import FormerIdentity, Scenario
 from fencepost.web.data.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
 from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.data.rules import Rule
+from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.files import accept_findings
-from fencepost.web.reporting.keys import key_of
 from tests.web.reporting.samples import (
     TEST,
     accepting,

@@ -12,7 +12,7 @@ from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
 from fencepost.web.service import backlog as backlogs
 from fencepost.web.service.backlog import CUT_SHORT, NOT_REACHED, PASSED_OVER, Backlog
-from fencepost.web.service.claims import MAX_ATTEMPTS
+from fencepost.web.service.deduplication import MAX_ATTEMPTS
 
 pytestmark = pytest.mark.unit
 

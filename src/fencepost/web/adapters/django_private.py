@@ -1,10 +1,10 @@
 """All uses of Django's private attributes. See ``fencepost.base.private``. ``Model._meta`` is public."""
 
+import importlib
 import sys
 from typing import Any
 
 from fencepost.base.private import Library
-from fencepost.web.adapters.django_modules import django_module
 
 # ruff: noqa: SLF001 - that is what this module is for
 
@@ -19,6 +19,11 @@ TRANSACTION_ENDS = ("_commit", "_rollback")
 """Of ``BaseDatabaseWrapper``."""
 VIEW_CALLERS = ("_get_response", "_get_response_async")
 """Methods of ``BaseHandler``, which are looked for in stacks."""
+
+
+def django_module(name: str) -> Any:
+    """Import a module of Django when it is needed, since Django is not a dependency of Fencepost."""
+    return importlib.import_module(f"django.{name}")
 
 
 def check_for_recording(cursors: type) -> None:

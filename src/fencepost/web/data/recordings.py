@@ -4,12 +4,13 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.storage.sql.effects import Isolation
-from fencepost.web.data.redis_keys import InitialKeys
 from fencepost.web.data.schemas import PostgresSchema, Schema
 from fencepost.web.data.units import Delivery, Intent, UnitKind
+
+CLIENT_PACKAGES = ("redis", "valkey")
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
 """Almost any request may write these, and the last one to do so wins by design."""
@@ -20,6 +21,36 @@ WITH_ERRORS = " with errors"
 """Follows the status in the outline of a response whose body reports errors."""
 
 Value = str | bytes | int | float | None
+
+
+class RedisKey(NamedTuple):
+    database: int
+    name: bytes
+
+
+InitialKeys = Mapping[RedisKey, Sequence[Sequence[object]]]
+"""Each with the commands that create it."""
+
+
+def commands_for(client: Any, name: bytes) -> list[list[object]]:
+    """Return the commands that create a key. The format of ``DUMP`` differs between servers."""
+    command: list[object]
+    match client.type(name):
+        case b"string":
+            command = ["SET", name, client.get(name)]
+        case b"hash":
+            command = ["HSET", name, *(word for pair in client.hgetall(name).items() for word in pair)]
+        case b"list":
+            command = ["RPUSH", name, *client.lrange(name, 0, -1)]
+        case b"set":
+            command = ["SADD", name, *sorted(client.smembers(name))]
+        case b"zset":
+            members = client.zrange(name, 0, -1, withscores=True)
+            command = ["ZADD", name, *(word for member, score in members for word in (score, member))]
+        case _:  # a replay that needs it responds differently than in its test, and is not examined
+            return []
+    remaining_ms = client.pttl(name)
+    return [command, ["PEXPIRE", name, remaining_ms]] if remaining_ms > 0 else [command]
 
 
 def without_operation(endpoint: str) -> str:

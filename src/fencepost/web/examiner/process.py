@@ -24,8 +24,7 @@ from fencepost.web.data.production_settings import add_secret_settings
 from fencepost.web.data.results import Results
 from fencepost.web.examiner.examination import Examination, as_obstacle
 from fencepost.web.execution.database.copies import Copies
-from fencepost.web.execution.replayer import Replayer
-from fencepost.web.execution.workspace import Workspace
+from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.scenarios.followers import Followers
 
 

@@ -14,7 +14,7 @@ from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import Ending, Message, Outcome, Retry
-from fencepost.web.execution.redis_relay import RedisRelay, SharedKeys, is_timeout_set_by_library
+from fencepost.web.execution.redis import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.execution.replayer import Replayer, receive
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import (

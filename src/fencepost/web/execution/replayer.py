@@ -1,16 +1,23 @@
-"""An examiner's side of a checkpoint."""
+"""The examiner's side of a checkpoint: it points the checkpoint at a copy of the database, and starts replays."""
 
 import contextlib
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, cast
 
 from fencepost.storage.files.directory import remove_tree
+from fencepost.storage.redis.own_server import is_server_installed
+from fencepost.storage.sql.effects import Isolation
+from fencepost.web.adapters.orms.base import Address
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Aborted, Blocked, NotExamined
+from fencepost.web.data.options import Options
+from fencepost.web.data.production_settings import ISOLATION_LEVEL
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.schemas import Declarations
 from fencepost.web.data.translation import Translation
+from fencepost.web.execution.database.copies import Copies, Copy
 from fencepost.web.replay.files.overlay import execution_directory
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
@@ -125,3 +132,27 @@ def _send(channel: Channel, message: object, attachments: Sequence[Channel] = ()
         channel.send(message, attachments)
     except OSError:
         raise Aborted("cannot be replayed: the fork of its test has died, perhaps for lack of memory") from None
+
+
+@dataclass(frozen=True)
+class Workspace:
+    copies: Copies
+    scratch: str
+    """The only directory that replays may write."""
+    options: Options
+
+    def copy_for(self, replayer: Replayer) -> Copy:
+        """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
+        snapshot = replayer.recording.snapshot
+        copy = self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)))
+        is_overridden = ISOLATION_LEVEL in self.options.settings  # the ORM asks for that level by itself
+        copy.set_default_isolation(Isolation.READ_COMMITTED if is_overridden else snapshot.isolation)
+        return copy
+
+    def prepare(self, replayer: Replayer, copy: Copy) -> None:
+        replayer.prepare(self._setup(replayer, copy.address))
+
+    def _setup(self, replayer: Replayer, address: Address) -> ReplaySetup:
+        options = self.options
+        orm = replayer.recording.orm
+        return ReplaySetup(orm, address, options.settings, self.scratch, options.effects, is_server_installed())

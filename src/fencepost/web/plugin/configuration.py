@@ -11,9 +11,8 @@ from fencepost.base.host import usable_cpus
 from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.web.data.options import Budget, Declarations, EndpointFilter, Options, parse_effects, parse_functions
 from fencepost.web.data.production_settings import add_secret_settings, parse_settings, shown_value
-from fencepost.web.reporting.reach import Effort
+from fencepost.web.reporting.reach import Effort, Scope
 from fencepost.web.reporting.report import ReportOptions
-from fencepost.web.reporting.scope import Scope
 
 _FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
 _OPTIONS_FOR_RERUN = ("--ds", "--dc", "-c", "--config-file", "--rootdir", "--fencepost-budget")

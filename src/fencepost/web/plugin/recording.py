@@ -12,10 +12,9 @@ from fencepost.web.data.jobs import Await, Goal
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ineffective_settings
 from fencepost.web.data.results import Results
+from fencepost.web.recording.candidates import submit_new
 from fencepost.web.recording.edits.watch import Watch
-from fencepost.web.recording.invariants import invariants_for
-from fencepost.web.recording.recorder import Recorder
-from fencepost.web.recording.selection import submit_new
+from fencepost.web.recording.recorder import Recorder, invariants_for
 from fencepost.web.regression.originals import own_node_id
 from fencepost.web.replay.invariants import Invariants
 

@@ -12,7 +12,7 @@ from fencepost.web.plugin.configuration import options_of, report_options_of
 from fencepost.web.plugin.recording import RecordingHooks
 from fencepost.web.plugin.reporting import ReportingHooks
 from fencepost.web.reporting.acceptance import read_entries
-from fencepost.web.service.client import running_service
+from fencepost.web.service.launcher import running_service
 
 SOCKET_KEY = "fencepost_socket"
 

@@ -20,12 +20,19 @@ from fencepost.storage.scratch import scratch_directory
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import parse_settings
 from fencepost.web.execution.database.copies import Copies
-from fencepost.web.execution.workspace import Workspace
+from fencepost.web.execution.replayer import Workspace
 from fencepost.web.plugin.configuration import options_of
 from fencepost.web.regression.failures import rewrite_failure
 from fencepost.web.regression.fixture import ReplayFixture
-from fencepost.web.regression.originals import MARKER, OTHER_ORIGINALS, REGRESSION_TEST, Marked, stand_in_for
-from fencepost.web.regression.runs import OriginalRun, running
+from fencepost.web.regression.originals import (
+    MARKER,
+    OTHER_ORIGINALS,
+    REGRESSION_TEST,
+    Marked,
+    OriginalRun,
+    running,
+    stand_in_for,
+)
 
 PLUGIN_NAME = "fencepost-regression"
 

@@ -2,26 +2,29 @@
 
 import contextlib
 from collections.abc import Generator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
+from typing import Any, TextIO, cast
 
 import pytest
 
-from fencepost.base.text import one_line
+from fencepost.base.patching import patched
+from fencepost.base.text import counted, one_line
 from fencepost.findings.accepted import PluginEntry
+from fencepost.findings.display import Display
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal, TestsEnded
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import UnitKind
 from fencepost.web.plugin.configuration import scope_of
 from fencepost.web.plugin.django_setup import django_setup_advice
-from fencepost.web.plugin.pytest_terminal import amended_last_line, display_for
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import accept_findings, write_results
 from fencepost.web.reporting.monitor import Monitor
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.terminal import summary_lines
+from fencepost.web.reporting.verdict import Status
 
 SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
 
@@ -130,3 +133,47 @@ class ReportingHooks:
             if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
                 unmatched.append(f"no test writes by calling {path} of fencepost_functions itself; check the path")
         return unmatched
+
+
+class _Stream:
+    """As much of a text file as ``Display`` needs. It writes through pytest, which others may be listening to."""
+
+    def __init__(self, config: pytest.Config, reporter: Any) -> None:
+        self._writer = config.get_terminal_writer()
+        self._is_terminal = bool(reporter.isatty)
+        self._end_column = 0
+        """Where pytest takes the last text of this stream to have ended."""
+
+    def isatty(self) -> bool:
+        return self._is_terminal
+
+    def write(self, text: str) -> None:
+        if not text:
+            return
+        if self._writer.width_of_current_line not in (0, self._end_column):  # it has the dots of the last tests
+            self._writer.line()
+        self._writer.write(text)
+        self._end_column = self._writer.width_of_current_line
+
+    def flush(self) -> None:
+        self._writer.flush()
+
+
+def display_for(config: pytest.Config, reporter: Any) -> Display:
+    return Display(cast("TextIO", _Stream(config, reporter)), color=config.get_terminal_writer().hasmarkup)
+
+
+def amended_last_line(reporter: Any, report: Report) -> AbstractContextManager[None]:
+    """Keep pytest's last line from being a green "12 passed" if the run does not pass. There is no hook for that."""
+    build = reporter.build_summary_stats_line
+
+    def build_amended() -> tuple[list[tuple[str, dict[str, bool]]], str]:
+        parts, main_color = build()
+        if report.status is Status.PASSED:
+            return parts, main_color
+        texts = [counted(len(report.failing), "fencepost finding")] if report.failing else []
+        if report.status is Status.UNKNOWN:
+            texts.append("fencepost inconclusive")
+        return [*parts, *((text, {"red": True, "bold": True}) for text in texts)], "red"
+
+    return patched(reporter, "build_summary_stats_line", build_amended)

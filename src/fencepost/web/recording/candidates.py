@@ -1,10 +1,17 @@
-"""The requests of a test that are kept until it has ended, each with its checkpoint."""
+"""Chooses which requests of a test to examine, and submits them to the service when the test has ended."""
 
-from collections.abc import Hashable
-from dataclasses import dataclass, field
+import contextlib
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import combinations
 from typing import NamedTuple
 
+import psutil
+
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.jobs import Claim, Features, IsKnown, Job, features_of_pair
 from fencepost.web.data.recordings import RecordedUnit
+from fencepost.web.data.units import Intent, UnitKind
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.replay.checkpoint import Checkpoint
 
@@ -43,3 +50,91 @@ class Candidate:
         endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
         depends = any(use.table in trace.used_tables for use in self.trace.writes)
         return depends and endpoint not in endpoints and len(self.followers) < MAX_FOLLOWERS
+
+
+def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool, is_affected: bool) -> None:
+    """Submit the requests that do something new, and close all checkpoints.
+
+    If the edits of ``--fencepost-changed`` do not affect their test, they are only partners for the requests of others.
+    """
+    with contextlib.ExitStack() as stack:
+        for candidate in candidates:
+            stack.callback(candidate.close)
+        distinct = _distinct(candidates)
+        for pair in _pairs(distinct) if is_affected else ():
+            job = _job(pair, features_of_pair(*(each.recording for each in pair)))
+            if service.ask(Claim(job.features)):
+                with _branches(pair, job) as branches:
+                    service.ask(job, branches)
+
+        # A request that does more may make a smaller one redundant.
+        ordered = sorted(distinct, key=lambda each: (each.is_of_fixture, -len(each.features)))
+        jobs = [(candidate, _job([candidate], candidate.features)) for candidate in ordered]
+        jobs += _surveys(candidates, service) if with_surveys else []
+        if not is_affected:
+            jobs = [(candidate, _as_partner(job)) for candidate, job in jobs if job.joins_pool]
+        # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
+        wanted = [
+            (candidate, job, stack.enter_context(_branches([candidate], job)))
+            for candidate, job in jobs
+            if service.ask(Claim(job.features, None if job.is_survey else job.endpoint))
+        ]
+        for candidate, job, branches in wanted:
+            service.ask(job, [candidate.checkpoint.channel, *branches] if job.joins_pool else branches)
+
+
+def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
+    firsts: dict[Features, Candidate] = {}
+    for candidate in candidates:
+        firsts.setdefault(candidate.features, candidate)
+    return list(firsts.values())
+
+
+def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, Job]]:
+    """A request that does nothing new may still change other columns, which only a replay shows."""
+    for candidate in candidates:
+        recording = candidate.recording
+        if candidate.is_of_fixture or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
+            continue
+        variants = (candidate.features, _of_partner(candidate.features))
+        if candidate.is_repeat or any(service.ask(IsKnown(features)) for features in variants):
+            job = _job([candidate], frozenset({("another payload", recording.endpoint)}))
+            yield candidate, replace(job, followers=(), is_other_payload=True)
+
+
+def _as_partner(job: Job) -> Job:
+    requests = [replace(request, is_partner=True) for request in job.requests]
+    return replace(job, requests=requests, followers=(), features=_of_partner(job.features))
+
+
+def _of_partner(features: Features) -> Features:
+    """A partner is not examined, so it must not stand in for a request that does the same."""
+    return frozenset(("partner", feature) for feature in features)
+
+
+def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:
+    """Yield the HTTP requests that are raced whatever the budget for pairs is. The later one comes first."""
+    requests = [each for each in candidates if each.recording.kind is UnitKind.REQUEST]
+    for earlier, later in combinations(requests, 2):
+        are_different = earlier.recording.endpoint != later.recording.endpoint
+        may_overwrite = earlier.trace.updated_tables & later.trace.updated_tables
+        if are_different and may_overwrite and Intent.READ not in (earlier.recording.intent, later.recording.intent):
+            yield later, earlier
+
+
+@contextlib.contextmanager
+def _branches(candidates: Sequence[Candidate], job: Job) -> Iterator[list[Channel]]:
+    followers = candidates[0].followers if job.followers else []
+    checkpoints = [each.checkpoint for each in candidates] + [each.checkpoint for each in followers]
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(each.branch())) for each in checkpoints]
+
+
+def _job(candidates: Sequence[Candidate], features: Features) -> Job:
+    return Job(
+        requests=[candidate.recording for candidate in candidates],
+        followers=[follower.recording for follower in candidates[0].followers],
+        features=features,
+        is_of_fixture=any(candidate.is_of_fixture for candidate in candidates),
+        memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs
+    )

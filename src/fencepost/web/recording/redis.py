@@ -16,7 +16,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.program.resp import data_commands
-from fencepost.web.data.redis_keys import CLIENT_PACKAGES, RedisKey, commands_for
+from fencepost.web.data.recordings import CLIENT_PACKAGES, RedisKey, commands_for
 from fencepost.web.recording.traces import RequestTrace
 
 MODULES = tuple(f"{package}{kind}.connection" for package in CLIENT_PACKAGES for kind in ("", ".asyncio"))

@@ -10,8 +10,7 @@ from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
-from fencepost.web.data.recordings import SESSION_TABLES, OrmName, Snapshot
-from fencepost.web.data.redis_keys import RedisKey
+from fencepost.web.data.recordings import SESSION_TABLES, OrmName, RedisKey, Snapshot
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 
 

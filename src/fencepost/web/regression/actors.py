@@ -10,13 +10,13 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.execution.actors import ActorPart, Relay, SharedState
 from fencepost.web.execution.testbed import RequestRun, Testbed
-from fencepost.web.explanation.regression_tests.measures import (
+from fencepost.web.explanation.regression_tests.probes import (
     has_committed_all,
     has_uncommitted_writes,
     read_after,
 )
 from fencepost.web.scenarios.crashes import crash_points
-from fencepost.web.triage.answers import UsualAnswer, usual_answer
+from fencepost.web.triage.baseline import UsualAnswer, usual_answer
 
 
 @dataclass(frozen=True)

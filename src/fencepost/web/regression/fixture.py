@@ -18,18 +18,17 @@ from fencepost.web.data.recordings import WITH_ERRORS, without_operation
 from fencepost.web.execution.actors import ActorPart, Relay, SharedState
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import obstacle_of, usual_testbed
-from fencepost.web.execution.replayer import Replayer
+from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.execution.testbed import RequestRun, Testbed
-from fencepost.web.execution.workspace import Workspace
 from fencepost.web.explanation.diagnostics import explain_early_start
-from fencepost.web.explanation.regression_tests.measures import count_effects, value_of
+from fencepost.web.explanation.regression_tests.probes import count_effects, value_of
 from fencepost.web.recording.candidates import Candidate
 from fencepost.web.regression.actors import Dispatcher, Query, Recorded, RequestActor, Result, inconclusive
-from fencepost.web.regression.runs import OriginalRun
+from fencepost.web.regression.originals import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.scenarios.early_starts import early_tasks, start_early
 from fencepost.web.scenarios.pairs.staging import staged
-from fencepost.web.scenarios.rivals.again import contention_again
+from fencepost.web.scenarios.rivals.contentions import contention_again
 
 
 class ReplayFixture:

@@ -18,7 +18,7 @@ from typing import Any, NoReturn, Protocol
 from fencepost.base.heap import instances_of
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
-from fencepost.web.data.redis_keys import CLIENT_PACKAGES
+from fencepost.web.data.recordings import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link

@@ -1,14 +1,20 @@
-"""Sets the clock of a replay back to the time of the test's request, so that no token has expired meanwhile."""
+"""The time of a replay: its clock starts at the time of the request, and its sleeps are reported to the examiner."""
 
+import asyncio
 import contextlib
 import datetime as dt
+import functools
 import sys
-from collections.abc import Iterator
+import time as time_module
+from collections.abc import Callable, Iterator
 from time import time  # a mock of `time.time` may have no result left
+from typing import Any
 
 import time_machine
 
-from fencepost.base.patching import patched
+from fencepost.base.patching import like_builtin, patched
+from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import Sleeping
 
 
 def start_clock(request_time: float, elapsed_s: float) -> None:
@@ -29,3 +35,24 @@ def real_date_classes() -> Iterator[None]:
             stack.enter_context(patched(dt, "date", freezegun.real_date))
             stack.enter_context(patched(dt, "datetime", freezegun.real_datetime))
         yield
+
+
+def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
+    """Install the hooks for the rest of this process. ``note_sleep`` is called before each sleep."""
+    real_sleep = asyncio.sleep
+
+    def skip_sleep(_seconds: object) -> None:
+        note_sleep()
+        link.ask(Sleeping())
+
+    @functools.wraps(real_sleep)
+    async def sleep_unless_polling(delay: float, result: Any = None) -> Any:
+        """Any other delay may decide which task comes first, so it stays."""
+        if delay <= 0:
+            return await real_sleep(delay, result)
+        note_sleep()
+        is_polling = link.ask(Sleeping())
+        return await real_sleep(0 if is_polling else delay, result)
+
+    time_module.sleep = like_builtin(skip_sleep)
+    asyncio.sleep = sleep_unless_polling

@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Sequence
+from dataclasses import dataclass
 from posix import _exit, closerange  # tests may replace those of `os`
 from typing import Any, NoReturn
 
@@ -11,7 +12,8 @@ from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Blocked, NotExamined
 from fencepost.web.data.project import PROJECT_DIRECTORY
-from fencepost.web.replay.messages import Crash, InjectedError
+from fencepost.web.data.units import Message
+from fencepost.web.replay.messages import Crash, InjectedError, Keeping, Retrying, Taking
 
 MAX_DESCRIPTOR = 4096
 
@@ -71,3 +73,20 @@ class Link:
                 self._channel.send(message)
         finally:
             _exit(0)
+
+
+@dataclass(frozen=True)
+class RelayedBroker:
+    """The ``Broker`` of a task in a replay. The examiner holds its messages, so that they outlast a crash."""
+
+    link: Link
+
+    def take(self) -> Sequence[Message]:
+        messages: Sequence[Message] = self.link.ask(Taking())
+        return messages
+
+    def keep(self, messages: Sequence[Message]) -> None:
+        self.link.ask(Keeping(messages))
+
+    def wait_for_retry(self, messages: Sequence[Message], *, is_delayed: bool) -> None:
+        self.link.ask(Retrying(messages, is_delayed))

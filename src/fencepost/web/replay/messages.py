@@ -8,8 +8,7 @@ from typing import NamedTuple
 from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.adapters.orms.base import Address
-from fencepost.web.data.recordings import OrmName, Snapshot
-from fencepost.web.data.redis_keys import InitialKeys
+from fencepost.web.data.recordings import InitialKeys, OrmName, Snapshot
 from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import Message, Outcome
 from fencepost.web.replay.invariants import Violations

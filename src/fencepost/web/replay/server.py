@@ -31,15 +31,15 @@ from fencepost.web.data.schemas import Declarations
 from fencepost.web.data.translation import Translation, Translator
 from fencepost.web.data.units import Ending, Outcome, Production, Unit
 from fencepost.web.replay import warmup
-from fencepost.web.replay.broker import RelayedBroker
 from fencepost.web.replay.caches import share_caches
-from fencepost.web.replay.clock import real_date_classes, start_clock
+from fencepost.web.replay.clock import real_date_classes, report_sleeps, start_clock
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.files.overlay import Overlay
 from fencepost.web.replay.files.patches import FilePatches
 from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.invariants import Invariants, check
 from fencepost.web.replay.limits import tether
+from fencepost.web.replay.link import RelayedBroker
 from fencepost.web.replay.locks import share_huey_locks
 from fencepost.web.replay.messages import (
     CreateTables,
@@ -51,9 +51,7 @@ from fencepost.web.replay.messages import (
     Translating,
 )
 from fencepost.web.replay.redis_clients import relay_redis
-from fencepost.web.replay.sandbox import ReplaySandbox
-from fencepost.web.replay.sleeps import report_sleeps
-from fencepost.web.replay.sockets import exempt_from_patches
+from fencepost.web.replay.sandbox import ReplaySandbox, exempt_from_patches
 from fencepost.web.replay.threads.lost import LostThreads, keep_pools_in_memory
 from fencepost.web.replay.threads.turns import TurnTakingLink
 

@@ -30,8 +30,7 @@ from fencepost.web.data.obstacles import NotExamined, Tolerance
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult
 from fencepost.web.data.rules import Rule
-from fencepost.web.reporting.causes import find_causes
-from fencepost.web.reporting.keys import former_key_of, key_of, names_of
+from fencepost.web.reporting.causes import find_causes, former_key_of, key_of, names_of
 from fencepost.web.reporting.reach import Reach
 
 

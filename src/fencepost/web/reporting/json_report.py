@@ -9,9 +9,8 @@ from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.paths import relative_path
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Pair, Pairs
-from fencepost.web.reporting.causes import Cause
+from fencepost.web.reporting.causes import Cause, key_of
 from fencepost.web.reporting.coverage import EndpointsByReason
-from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.report import Report
 
 FILE_NAME = "web.json"

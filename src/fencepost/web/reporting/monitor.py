@@ -11,7 +11,7 @@ from fencepost.findings.layout import describe_location
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Await, Collect, Goal, Status
 from fencepost.web.data.results import Results
-from fencepost.web.reporting.keys import key_of
+from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.report import Report
 
 REDRAW_INTERVAL_S = 1.0

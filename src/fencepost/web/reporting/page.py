@@ -9,7 +9,6 @@ from fencepost.findings.headlines import Headline
 from fencepost.findings.paths import relative_path
 from fencepost.findings.templates import load_template
 from fencepost.web.reporting.causes import Group, fold
-from fencepost.web.reporting.choices import rows_on_choices
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
@@ -22,6 +21,7 @@ from fencepost.web.reporting.presentation import (
     members_heading,
     place_of,
     remarks_of,
+    rows_on_choices,
     skipped_heading,
     unstaged_pairs,
 )

@@ -9,8 +9,7 @@ from typing import Self
 from fencepost.base.text import printable_lines
 from fencepost.findings.accepted import Key, Sighting
 from fencepost.findings.reproducer_files import ReproducerFile, free_path, read_origins
-from fencepost.web.reporting.causes import Cause
-from fencepost.web.reporting.keys import key_of
+from fencepost.web.reporting.causes import Cause, key_of
 from fencepost.web.reporting.reach import Reach
 
 PREFIX = "regression_"  # the next run of pytest must not collect these

@@ -15,13 +15,11 @@ from fencepost.web.data.obstacles import Tolerance, Unreached, WrongTypes
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
-from fencepost.web.reporting.breakdown import Breakdown, count_replayed
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
-from fencepost.web.reporting.reach import Effort, Reach
+from fencepost.web.reporting.reach import Effort, Reach, Scope
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
-from fencepost.web.reporting.scope import Scope
-from fencepost.web.reporting.verdict import Doubt, Status, Verdict
+from fencepost.web.reporting.verdict import Breakdown, Doubt, Status, Verdict, count_replayed
 
 MAX_NAMES = 3
 

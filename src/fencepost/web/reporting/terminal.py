@@ -10,7 +10,6 @@ from fencepost.findings.layout import INDENT, Level, Remark, diagnostic_lines, e
 from fencepost.findings.paths import relative_path
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause, Group, fold
-from fencepost.web.reporting.choices import rows_on_choices
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
@@ -23,6 +22,7 @@ from fencepost.web.reporting.presentation import (
     members_heading,
     place_of,
     remarks_of,
+    rows_on_choices,
     skipped_heading,
     unstaged_pairs,
 )

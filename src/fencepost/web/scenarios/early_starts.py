@@ -24,8 +24,7 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import Effect, QueuedTask
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.triage.answers import UsualAnswer
-from fencepost.web.triage.baseline import Baseline
+from fencepost.web.triage.baseline import Baseline, UsualAnswer
 from fencepost.web.triage.harm import Harm, Judgment
 from fencepost.web.triage.races import judge_race
 

@@ -22,11 +22,10 @@ from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.data.results import Exploration
 from fencepost.web.data.rules import Rule
 from fencepost.web.execution.actors import CACHE_REGION, ActorPart
-from fencepost.web.execution.redis_relay import REDIS_REGION
+from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.scenarios.followers import Followers
-from fencepost.web.triage.answers import usual_answer
-from fencepost.web.triage.baseline import Baseline
+from fencepost.web.triage.baseline import Baseline, usual_answer
 from fencepost.web.triage.harm import Harm, as_broken, is_broken
 from fencepost.web.triage.races import judge_race
 

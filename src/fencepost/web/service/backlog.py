@@ -27,7 +27,7 @@ from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
 from fencepost.web.replay.checkpoint import branch_of
-from fencepost.web.service.claims import Claims, Need
+from fencepost.web.service.deduplication import Claims, Need
 from fencepost.web.service.pool import Choice, Member, Pool
 
 MAX_JOBS = 64

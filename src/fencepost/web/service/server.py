@@ -27,7 +27,7 @@ from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
 from fencepost.web.replay.limits import NICENESS
 from fencepost.web.service.backlog import Backlog, OpenJob
-from fencepost.web.service.processes import start_module
+from fencepost.web.service.launcher import start_module
 
 EXAMINER_DIED = "was being examined by a process that has died"
 

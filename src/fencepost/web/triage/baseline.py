@@ -1,13 +1,112 @@
-"""What two requests do without a race."""
+"""What two requests do without a race, and whether a request in a race was accepted or refused.
 
-from collections.abc import Sequence
+The status usually says which, or the target of a redirect. But an application may also refuse *quietly*, with
+``200 {"ok": false}`` or with a page that says "already used". No list of words recognizes that. A serial run does: if
+the second request writes nothing and answers differently than it does by itself, that answer is a refusal.
+"""
+
+import re
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Self
 
-from fencepost.web.data.recordings import RecordedUnit
+from fencepost.races.values import leaves_of
+from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
+from fencepost.web.execution.actors import Served
 from fencepost.web.execution.changes import Changes, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.triage.answers import UsualAnswer
+
+_TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
+"""A time, or one of ``GENERATED_IDS``. Two responses that differ only in these say the same."""
+_WORD = re.compile(r"\w+")
+
+Words = frozenset[str]
+
+
+@dataclass(frozen=True)
+class QuietRefusal:
+    """How the body of a refusal differs from that of the same request by itself."""
+
+    usual: Words
+    """The words that the request always says by itself."""
+    random_words: int
+    """How many more it says, which differ each time."""
+    refusal: Words
+
+    @property
+    def is_recognizable(self) -> bool:
+        return not self.usual <= self.refusal or self._has_surplus(self.refusal)
+
+    def is_absent_from(self, words: Words) -> bool:
+        """The loser of a race may be refused in yet other words, and the winner may report another count."""
+        signs_of_success = self.usual - self.refusal
+        if words & (self.refusal - self.usual):
+            return False
+        if signs_of_success:
+            return len(words & signs_of_success) > len(signs_of_success) / 2
+        return not self._has_surplus(words)
+
+    def _has_surplus(self, words: Words) -> bool:
+        return len(words - self.usual) > self.random_words
+
+
+@dataclass(frozen=True)
+class UsualAnswer:
+    """What a request answers by itself."""
+
+    outline: str
+    quiet_refusal: QuietRefusal | None = None
+
+    def is_given_by(self, served: Served) -> bool:
+        if served.outline != self.outline:
+            return False
+        return self.quiet_refusal is None or self.quiet_refusal.is_absent_from(words_of(served))
+
+
+def usual_answer(
+    alone: RequestRun, again: Callable[[], RequestRun], *, other: RequestRun, serial: RequestRun, actor: int
+) -> UsualAnswer:
+    """Learn how a request answers.
+
+    Args:
+        alone: The request by itself.
+        again: Returns a second run of the request by itself.
+        other: Another request by itself, or the same one.
+        serial: The other request, and then this one.
+        actor: The number of this request in ``serial``.
+    """
+    answer = UsualAnswer(alone.outlines[0])
+    if serial.outlines[actor] != answer.outline or not _writes_nothing(alone, other, serial, actor):
+        return answer
+    first = words_of(alone.results[0])
+    usual = first & words_of(again().results[0])
+    refusal = QuietRefusal(usual, len(first - usual), words_of(serial.results[actor]))
+    return UsualAnswer(answer.outline, refusal) if refusal.is_recognizable else answer
+
+
+def words_of(served: Served) -> Words:
+    """Return the parts of a body, and of the query of a redirect. In JSON, they are the keys and ``key=value``."""
+    response = served.response
+    if response is None:
+        return frozenset()
+    words = set(_WORD.findall(_TIME_OR_ID.sub("", response.query)))
+    if not response.is_json:
+        return frozenset(words.union(_WORD.findall(_TIME_OR_ID.sub("", response.body))))
+    for leaf in leaves_of(response.body):
+        words |= {leaf.path, f"{leaf.path}={_TIME_OR_ID.sub('', leaf.text)}"}
+    return frozenset(words)
+
+
+def _writes_nothing(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
+    """Even a refusal may write a session, a log, or the time of the last visit. But it skips some write."""
+    if without_times(serial.changes) != without_times(other.changes):
+        return False
+    return _count_writes(serial, actor) < max(_count_writes(alone, 0), 1)  # none are seen within a function
+
+
+def _count_writes(run: RequestRun, actor: int) -> int:
+    writes = [each for each in run.statements if each.actor == actor and each.has_changed_rows]
+    return sum(bool(each.effects.written_tables - SESSION_TABLES) for each in writes)
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,7 @@ from fencepost.web.data.rules import Rank, Rule
 from fencepost.web.execution.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.triage.answers import words_of
-from fencepost.web.triage.baseline import Baseline, write_differently
+from fencepost.web.triage.baseline import Baseline, words_of, write_differently
 from fencepost.web.triage.failures import failure_of, locked_by
 from fencepost.web.triage.harm import (
     Harm,

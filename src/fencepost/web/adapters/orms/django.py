@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.adapters import django_private
-from fencepost.web.adapters.django_modules import django_module
+from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.adapters.orms.django_tables import create_tables
 from fencepost.web.adapters.stacks import request_stack

@@ -3,15 +3,26 @@
 import contextlib
 import functools
 import importlib
+import os
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from pathlib import Path
 from typing import Any
 
 from fencepost.base.heap import instances_of
 from fencepost.storage.postgres.connection import literal
 from fencepost.web.adapters import sqlalchemy_private
-from fencepost.web.adapters.orms.alembic import alembic_caveats
-from fencepost.web.data.schemas import Declarations, Definition, Schema, SqliteSchema, TableName
+from fencepost.web.data.project import PROJECT_DIRECTORY
+from fencepost.web.data.schemas import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
+
+NOT_MIGRATED = f"{THE_COPY} lacks any constraint that only a migration creates, because the tests do not run Alembic"
+ONLY_SQLITE = THE_COPY + " lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
+
+_MAX_DEPTH = 5
+_NOT_SOURCE = ("node_modules", "site-packages", "__pycache__")
+_DEPENDS_ON_DIALECT = re.compile(r"\b(dialect|engine)\.name\b|\bpostgresql_(where|nulls_not_distinct)\b")
+_CONSTRAINT = re.compile(r"unique(?!=False)|constraint|trigger", re.IGNORECASE)
 
 
 def declarations_for(schema: Schema) -> Declarations:
@@ -110,3 +121,33 @@ class _Compiler:
         options = ("postgresql_where", "postgresql_nulls_not_distinct")
         has_options = any(dict(constraint.dialect_kwargs).get(option) is not None for option in options)
         return has_options or isinstance(constraint, self._postgresql.ExcludeConstraint)
+
+
+def alembic_caveats(schema: Schema, project: str = PROJECT_DIRECTORY) -> list[str]:
+    """Return a caveat if the project may have constraints that its test database has never got from Alembic."""
+    migrations = sorted(_migrations(project))
+    if not migrations:
+        return []
+    if ("version_num",) not in schema.columns.values():  # the table itself can be renamed
+        return [NOT_MIGRATED]
+    if not isinstance(schema, SqliteSchema):
+        return []
+    conditional = [path for path in migrations if _may_constrain_only_postgres(path)]
+    if len(conditional) > 1:
+        return [ONLY_SQLITE.format(f"a migration such as {conditional[0].name}")]
+    return [ONLY_SQLITE.format(f"the migration {path.name}") for path in conditional]
+
+
+def _may_constrain_only_postgres(migration: Path) -> bool:
+    source = migration.read_text(errors="replace")
+    return bool(_DEPENDS_ON_DIALECT.search(source) and _CONSTRAINT.search(source))
+
+
+def _migrations(project: str) -> Iterator[Path]:
+    for directory, children, files in os.walk(project):
+        if "env.py" in files and "versions" in children:
+            yield from Path(directory, "versions").rglob("*.py")
+        is_too_deep = len(Path(directory).relative_to(project).parts) == _MAX_DEPTH
+        if is_too_deep or "pyvenv.cfg" in files:
+            children.clear()
+        children[:] = [name for name in children if not name.startswith(".") and name not in _NOT_SOURCE]

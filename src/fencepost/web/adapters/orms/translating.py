@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.adapters import django_private
-from fencepost.web.adapters.django_modules import django_module
+from fencepost.web.adapters.django_private import django_module
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.translation import Translator
 

@@ -4,9 +4,12 @@ import contextlib
 import fcntl
 import functools
 import hashlib
+import json
 import os
 import pickle
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
@@ -21,7 +24,7 @@ from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.data.obstacles import InternalFailure, Mismatch, NotExamined, UnsupportedStack
-from fencepost.web.data.recordings import Snapshot, TableRows
+from fencepost.web.data.recordings import Snapshot, TableRows, Value
 from fencepost.web.data.schemas import (
     THE_COPY,
     Declarations,
@@ -31,7 +34,6 @@ from fencepost.web.data.schemas import (
     TableName,
     table_keys,
 )
-from fencepost.web.execution.database.literals import literal_for
 from fencepost.web.execution.database.templates import Shortcomings, complete_schema
 
 # ruff: noqa: S608 - all names and values are quoted
@@ -72,6 +74,12 @@ FROM dependents JOIN pg_class USING (oid) JOIN pg_namespace n ON n.oid = relname
 
 MAX_GROWTH = 1.5
 """By this factor, a table may outgrow the size that it had without dead rows. Nothing vacuums a copy."""
+
+NUL_SYMBOL = "\N{SYMBOL FOR NULL}"
+"""Takes the place of the one character that PostgreSQL cannot store."""
+
+_EPOCH = datetime(1970, 1, 1)  # noqa: DTZ001 - SQLAlchemy stores an interval as the naive time that long after this
+_JSON_ESCAPE = re.compile(r"\\u0000|\\.")
 
 
 class _Column(NamedTuple):
@@ -263,3 +271,61 @@ class Copy:
         for column in stored.values():
             if sequence := columns[column].sequence:
                 yield f"SELECT setval({literal(sequence)}, greatest(max({identifier(column)}), 1)) FROM {name}"
+
+
+def literal_for(value: Value, column_type: str) -> str:
+    """Return a value of a snapshot as a literal. PostgreSQL reads most of what SQLite stores as it is.
+
+    ``column_type`` is the name that PostgreSQL shows for the type, without a length.
+    """
+    if value is None or (value == "null" and column_type.endswith("[]")):
+        return literal(None)
+    return literal(_text(value, column_type).replace("\0", NUL_SYMBOL))
+
+
+def _text(value: str | bytes | float, column_type: str) -> str:
+    if isinstance(value, bytes):
+        return _binary(value, column_type)
+    if column_type == "interval":
+        return _interval(value)
+    if column_type == "boolean" and not isinstance(value, str):
+        return str(bool(value))
+    text = str(value)
+    if column_type == "bytea" and not text.startswith("\\x"):
+        return _binary(text.encode(), column_type)
+    if column_type == "jsonb":
+        return _JSON_ESCAPE.sub(lambda escape: NUL_SYMBOL if escape[0] == r"\u0000" else escape[0], text)
+    if column_type.endswith("[]") and text.startswith("["):
+        with contextlib.suppress(ValueError):  # an array of PostgreSQL may begin with its bounds
+            return _array(json.loads(text))
+    return text
+
+
+def _binary(value: bytes, column_type: str) -> str:
+    if column_type == "bytea":
+        return f"\\x{value.hex()}"
+    if column_type == "uuid":
+        return value.hex()
+    return value.decode(errors="replace")
+
+
+def _interval(value: str | float) -> str:
+    if not isinstance(value, str):
+        span = timedelta(microseconds=value)  # as Django stores it
+    else:
+        try:
+            span = datetime.fromisoformat(value) - _EPOCH
+        except ValueError:
+            return value
+    return f"{span.days} days {span.seconds} seconds {span.microseconds} microseconds"
+
+
+def _array(value: object) -> str:
+    """SQLite has no arrays, so applications store them there as JSON."""
+    if isinstance(value, list):
+        return f"{{{','.join(map(_array, value))}}}"
+    if value is None:
+        return "NULL"
+    text = value if isinstance(value, str) else json.dumps(value)
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return f'"{escaped}"'

@@ -1,24 +1,33 @@
-"""Finds a simple query whose result tells a harmful run from the correct ones, by trying candidates on the copy."""
+"""The values that a regression test can check: the result of a query, a count of effects, or what a crash has left.
+
+The examiner evaluates them with the same functions as the test, to find one that tells a harmful run from correct ones.
+"""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations
+from typing import TypeVar
 
+from fencepost.findings.traces import EffectCall
+from fencepost.races.callbacks import Invariant
 from fencepost.schedules.executions import Schedule
+from fencepost.schedules.strategies import replay
 from fencepost.storage.postgres.connection import QueryFailed, literal
+from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import Change, ChangeType
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.names import is_statistic
-from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.regression_tests.measures import read_after, value_of
+from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.triage.harm import Harm
 
 # ruff: noqa: S608 - the server quotes all names
 
 _MASK = re.compile(r"<[^<>]+>")
 _JSON_STEP = re.compile(r"[^.\[\]]+")
+
+ValueT = TypeVar("ValueT")
 
 
 @dataclass(frozen=True)
@@ -129,3 +138,39 @@ class _Candidates:
         """Only the server knows which names need quotes."""
         ((quoted,),) = self._copy.query(f"SELECT quote_ident({literal(name)})")
         return str(quoted)
+
+
+def read_after(
+    testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT], schedule: Schedule = ()
+) -> ValueT:
+    """Like ``Testbed.run``, but return what a function reads before the rows are restored."""
+    if not parts:
+        return read()
+    values = []
+    with testbed.executor(parts, Invariant(lambda: values.append(read()))) as executor:
+        executor.observe(replay(schedule))
+    return values[-1]
+
+
+def value_of(rows: Sequence[tuple[object, ...]]) -> object:
+    values = [row[0] if len(row) == 1 else row for row in rows]
+    return values[0] if len(values) == 1 else values
+
+
+def count_effects(name: str, by_request: Iterable[Sequence[EffectCall]]) -> int:
+    calls = [call for calls in by_request for call in calls if call.name == name]
+    return len({call.idempotency_key or index for index, call in enumerate(calls)})
+
+
+def has_uncommitted_writes(alone: RequestRun, steps: int) -> bool:
+    """Return whether a crash after so many steps of a request rolls something back."""
+    return any(each.effects.writes and each.began < steps <= each.committed for each in alone.statements)
+
+
+def has_committed_all(alone: RequestRun, steps: int) -> bool:
+    """Return whether a request has committed all of its writes within so many steps."""
+    for statement in alone.statements:
+        tables = statement.effects.written_tables - SESSION_TABLES
+        if tables and statement.has_committed_writes and statement.committed >= steps:
+            return False
+    return True

@@ -14,14 +14,12 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import Testbed
-from fencepost.web.explanation.regression_tests.measures import count_effects, has_committed_all
-from fencepost.web.explanation.regression_tests.probes import RunPlan, find_probe
+from fencepost.web.explanation.regression_tests.probes import RunPlan, count_effects, find_probe, has_committed_all
 from fencepost.web.explanation.regression_tests.source import FIXTURE, INDENT, Source
 from fencepost.web.scenarios.crashes import HarmfulCrash, correct_after_crash
 from fencepost.web.scenarios.early_starts import EarlyTask
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.scenarios.rivals.again import scarce_column
-from fencepost.web.scenarios.rivals.contentions import Contention
+from fencepost.web.scenarios.rivals.contentions import Contention, scarce_column
 
 BUDGET = 100
 """Each schedule costs two processes, so the default of ``race`` would take too long."""

@@ -4,8 +4,8 @@ import socket
 import sys
 from collections.abc import Mapping
 
+from fencepost.web.adapters.patchers import find_replacements
 from fencepost.web.replay.effects import http, mail, mocks, named, tasks
-from fencepost.web.replay.effects.replacements import find_replacements
 from fencepost.web.replay.effects.reporter import Reporter
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import EffectKind

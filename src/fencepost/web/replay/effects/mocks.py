@@ -3,17 +3,17 @@
 import contextlib
 import functools
 import inspect
+import re
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
-from fencepost.web.adapters.patchers import MOCK_MODULES
+from fencepost.web.adapters.patchers import MOCK_MODULES, Replacement
 from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
-from fencepost.web.replay.effects.names import kind_of_effect, lock_among
-from fencepost.web.replay.effects.replacements import Replacement
+from fencepost.web.replay.effects.mail import DATABASE_QUEUES
 from fencepost.web.replay.effects.reporter import Reporter, mock_behind
 from fencepost.web.replay.effects.tasks import celery_task
 from fencepost.web.replay.messages import EffectKind
@@ -21,6 +21,19 @@ from fencepost.web.replay.messages import EffectKind
 # ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent
 
 _HTTP_PACKAGES = frozenset({"aiohttp", "httpx", "httpx2", "requests", "urllib3"})
+
+_WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
+
+_LOCAL_MODULES = ("django.dispatch", "blinker", "flask", "werkzeug", "procrastinate", "pgqueuer", *DATABASE_QUEUES)
+"""What these send or enqueue stays in the process, or in the transaction."""
+_QUEUE_METHODS = frozenset({"apply_async", "send_task", "send_with_options", "delay_on_commit"})
+_QUEUE_VERBS = frozenset({"enqueue", "publish"})
+_MESSAGE_VERBS = frozenset({"send", "sendmail", "resend", "notify"})
+_PAYMENT_VERBS = frozenset({"charge", "pay", "refund"})
+_GENERAL_VERBS = frozenset({"capture", "create", "execute", "handle", "issue", "make", "process", "send", "take"})
+_PAYMENT_NOUNS = frozenset({"charge", "payment", "payout", "refund", "transfer"})
+_LOCK_NOUNS = frozenset({"flock", "lock", "lockf", "mutex", "redlock", "semaphore", "setnx"})
+_STRIPE_VERBS = frozenset({"capture", "confirm", "create"})
 
 
 @dataclass(frozen=True)
@@ -179,3 +192,36 @@ def _method_and_url(function: str, arguments: Sequence[Any], options: Mapping[st
     if function == "request":
         method = options.get("method") or (texts.pop(0) if texts else "")
     return method.upper(), str(options.get("url") or (texts[0] if texts else ""))
+
+
+def kind_of_effect(module: str, names: Sequence[str]) -> EffectKind | None:
+    """Guess from the name of a mocked function which effect the real one has, if any.
+
+    ``names`` lead to the function, as in ``("stripe", "Charge", "create")``. The first comes from ``module``.
+    """
+    *owners, function = names
+    words = _words(function)
+    if not words or any(f"{module}.".startswith(f"{local}.") for local in _LOCAL_MODULES):
+        return None
+    verb, *objects = words
+    objects = objects or _words("".join(owners[-1:]))  # `Payment.create` is like `create_payment`
+    if verb in _PAYMENT_VERBS or (verb in _GENERAL_VERBS and _PAYMENT_NOUNS.intersection(objects[-1:])):
+        return EffectKind.CALL
+    if module.partition(".")[0] == "stripe":
+        return EffectKind.CALL if verb in _STRIPE_VERBS else None
+    if function in _QUEUE_METHODS or verb in _QUEUE_VERBS or (function == "delay" and owners):
+        return EffectKind.TASK
+    return EffectKind.MAIL if verb in _MESSAGE_VERBS else None
+
+
+def lock_among(names: Sequence[str]) -> str:
+    """Return the name of the lock that a function seems to use, if any. ``lock_account`` is none."""
+    for end, name in enumerate(names, start=1):
+        adds_to_cache = name == "add" and end == len(names) and "cache" in _words("_".join(names))
+        if adds_to_cache or _LOCK_NOUNS.intersection(_words(name)[-1:]):
+            return ".".join(names[:end])
+    return ""
+
+
+def _words(name: str) -> list[str]:
+    return [word.lower() for word in _WORD.findall(name)]

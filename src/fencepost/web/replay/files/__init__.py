@@ -7,7 +7,7 @@ A replay sees three levels, and can write only to the first:
 3. the real files.
 
 The test goes on while its request is examined. It has made the request itself, may delete its directories, and later
-tests use them too. So the originals leave out what was created after the request began (``births``), and once a file
+tests use them too. So the originals leave out what was created after the request began, and once a file
 is among them, no test can change it between two executions that are compared with each other.
 
 ``layers`` holds the copies, ``overlay`` maps a path to one of them, and ``patches`` makes Python's functions ask it.

@@ -32,7 +32,7 @@ from fencepost.web.execution.changes import ChangeType, row_key
 from fencepost.web.execution.names import has_password
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage, reachable
-from fencepost.web.scenarios.rivals.swaps import with_references
+from fencepost.web.scenarios.rivals.twins import with_references
 from fencepost.web.scenarios.rivals.users import is_credential, requesting_user
 
 

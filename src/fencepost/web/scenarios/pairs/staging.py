@@ -13,7 +13,7 @@ from fencepost.web.execution.actors import CACHE_REGION, ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.names import is_time_of_last_use
 from fencepost.web.execution.preparation import obstacle_of, testbed_with, usual_testbed
-from fencepost.web.execution.redis_relay import REDIS_REGION
+from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.replay.messages import FILE_LOCKS
 from fencepost.web.scenarios.pairs.alignment import Alignment, align

@@ -1,7 +1,7 @@
 """The ways in which a request can be made to compete with itself, and the rows on which it then runs."""
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -194,3 +194,47 @@ def _written_as_original(run: RequestRun, twin: Twin) -> str | None:
     changed = [row for row in usage.changed if row in twin.originals]
     added = [row for row in usage.inserted if any(parent in twin.originals for _, parent in rows.parents(row))]
     return min((row.table for row in changed + added), default=None)
+
+
+def scarce_column(contention: Contention) -> str | None:
+    """The row and the value may differ in each run of a test, so a regression test names only the column."""
+    scarcity = contention.scarcity
+    return f"{scarcity.row.table}.{scarcity.column}" if scarcity else None
+
+
+@contextlib.contextmanager
+def contention_again(
+    copy: Copy, part: ActorPart, once: RequestRun, scenario: Scenario, scarce: str | None
+) -> Iterator[PreparedContention]:
+    """Set up the contention of a finding for its regression test, perhaps after a fix.
+
+    Raise ``NotExamined`` if there is no such contention.
+    """
+    reason = "nothing that it writes is shared" if scarce is None else f"no value of {scarce} is enough for just one"
+    # A fix may have replaced the read with a conditional write, for which the examiner would plan no contention.
+    for contention in [*plan_contentions(once), *plan_contentions(once, includes_blind_writes=True)]:
+        if contention.scenario is not scenario or scarce_column(contention) != scarce:
+            continue
+        with contextlib.ExitStack() as stack:
+            try:
+                prepared = stack.enter_context(prepared_contention(copy, part, contention))
+            except UnfitContention as unfit:
+                reason = str(unfit)
+                continue
+            if scarce is None or refuses_second(
+                prepared.testbed.run(*prepared.parts), prepared.alone[1], contention.contended
+            ):
+                yield prepared
+                return
+    raise UnfitContention(f"cannot be made to compete, because {reason}")
+
+
+def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
+    """Return whether B is refused if it runs after A.
+
+    A refusal may look like success, as with a flash message. The request then leaves the tables alone.
+    """
+    if serial.outlines[1] != second_alone.outlines[0]:
+        return True
+    writes = [each for each in serial.statements if each.actor == 1 and each.has_committed_writes]
+    return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)

@@ -1,18 +1,18 @@
 """Decides which contentions are worth a race, so that no cause is reported twice, and says why the others are not."""
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Competition, Skip
 from fencepost.web.data.rules import Rule
-from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import (
     Contention,
     PreparedContention,
     plan_contentions,
+    refuses_second,
     why_no_second_user,
 )
 from fencepost.web.triage.baseline import Baseline, write_differently
@@ -119,14 +119,3 @@ class Worklist:
             if race.harm.is_damage:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
-
-
-def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
-    """Return whether B is refused if it runs after A.
-
-    A refusal may look like success, as with a flash message. The request then leaves the tables alone.
-    """
-    if serial.outlines[1] != second_alone.outlines[0]:
-        return True
-    writes = [each for each in serial.statements if each.actor == 1 and each.has_committed_writes]
-    return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)
