@@ -22,10 +22,10 @@ from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.storage.sql.effects import Isolation
-from fencepost.web.adapters.orms.sqlalchemy_tables import NOT_MIGRATED, alembic_caveats, declarations_for
+from fencepost.web.adapters.orms.sqlalchemy_tables import NOT_MIGRATED, alembic_caveats, orm_schema_for
 from fencepost.web.data.obstacles import Blocked, NotExamined
 from fencepost.web.data.options import Options
-from fencepost.web.data.schemas import THE_COPY, Declarations, TableName, missing_extension
+from fencepost.web.data.schemas import THE_COPY, OrmSchema, TableName, missing_extension
 from fencepost.web.execution.database.copies import Copies, literal_for
 from fencepost.web.execution.replayer import Workspace
 from fencepost.web.recording.snapshots import take_snapshot
@@ -41,7 +41,7 @@ def copy_of(server, tmp_path_factory):
     """Return a function that makes a copy with the schema and the rows of a snapshot."""
     with contextlib.closing(Copies(server, tmp_path_factory.mktemp("c"))) as copies:
 
-        def copy_of(snapshot, create_tables=lambda _address: Declarations()):
+        def copy_of(snapshot, create_tables=lambda _address: OrmSchema()):
             copy = copies.copy_for(snapshot, create_tables)
             copy.load(snapshot.tables)
             return copy
@@ -133,7 +133,7 @@ def test_values_of_sqlite_arrive_unchanged(server, copy_of):
         connection.execute(VALUES.insert(), rows)
         snapshot = take_snapshot(connection.connection, "sqlite")
         assert connection.connection.in_transaction
-    copy = copy_of(snapshot, lambda _address: declarations_for(snapshot.schema))
+    copy = copy_of(snapshot, lambda _address: orm_schema_for(snapshot.schema))
     assert rows_in(server, copy) == rows
     assert copy.caveats == []
     assert copy.query("INSERT INTO round_trip DEFAULT VALUES RETURNING id") == [(101,)]
@@ -361,7 +361,7 @@ def test_the_metadata_adds_what_is_meant_for_postgres_but_not_what_a_migration_h
         CREATE TABLE {table.name} (id INTEGER PRIMARY KEY, place INTEGER, owner TEXT, kind VARCHAR(6));
         CREATE UNIQUE INDEX taken ON seat (place);
         INSERT INTO seat VALUES (4, 1, 'ann', 'aisle')""")
-    copy = copy_of(snapshot, lambda _address: declarations_for(snapshot.schema))
+    copy = copy_of(snapshot, lambda _address: orm_schema_for(snapshot.schema))
     assert copy.query("SELECT nextval('seat_ids')") == [(5,)]
     assert refuses(copy, "INSERT INTO seat (place, owner) VALUES (1, 'bob')")
     assert not refuses(copy, "INSERT INTO seat (place) VALUES (1)")
@@ -376,14 +376,14 @@ def test_a_table_that_a_migration_has_reflected_does_not_hide_the_declared_one()
         metadata.create_all(connection)
         reflected = sa.Table("link", sa.MetaData(), autoload_with=connection)
         schema = take_snapshot(connection.connection, "sqlite").schema
-    assert declarations_for(schema).column_types[("public", reflected.name), "id"] == "UUID"
+    assert orm_schema_for(schema).column_types[("public", reflected.name), "id"] == "UUID"
 
 
 def test_a_type_that_only_the_models_have_is_created_or_else_reported(copy_of):
     snapshot = sqlite_snapshot("CREATE TABLE person (name TEXT UNIQUE, born DATETIME); CREATE TABLE home (place TEXT)")
     person, home = TableName("public", "person"), TableName("public", "home")
     types = {(person, "name"): "CITEXT", (person, "born"): "DATETIME", (home, "place"): "no_such_type(2)"}
-    copy = copy_of(snapshot, lambda _address: Declarations(column_types=types))
+    copy = copy_of(snapshot, lambda _address: OrmSchema(column_types=types))
     assert copy.wrong_types == {"home": "home.place (no_such_type(2))"}
     assert refuses(copy, "INSERT INTO person (name) VALUES ('Ann'), ('ann')")
 
@@ -413,7 +413,7 @@ def test_a_server_without_icu_is_named_as_the_reason_for_a_failed_migration(serv
     def migrate(address):
         with engine_for(server, address.database).connect() as connection, pytest.raises(sa.exc.DBAPIError) as failure:
             connection.exec_driver_sql("CREATE COLLATION caseless (provider = icu, locale = 'und')")
-        return Declarations(caveats=[f"the migrations fail ({failure.value})"])
+        return OrmSchema(caveats=[f"the migrations fail ({failure.value})"])
 
     copy = copy_of(sqlite_snapshot("CREATE TABLE tag (name TEXT)"), migrate)
     assert "lacks ICU collations; set FENCEPOST_DATABASE" in copy.caveats[-1]
@@ -421,8 +421,8 @@ def test_a_server_without_icu_is_named_as_the_reason_for_a_failed_migration(serv
 
 def test_a_default_of_the_models_may_need_an_extension(copy_of):
     column = TableName("public", "visitor"), "code"
-    declarations = Declarations(column_types={column: "UUID"}, column_defaults={column: "uuid_generate_v4()"})
-    copy = copy_of(sqlite_snapshot("CREATE TABLE visitor (code CHAR(32))"), lambda _address: declarations)
+    orm_schema = OrmSchema(column_types={column: "UUID"}, column_defaults={column: "uuid_generate_v4()"})
+    copy = copy_of(sqlite_snapshot("CREATE TABLE visitor (code CHAR(32))"), lambda _address: orm_schema)
     assert copy.query("INSERT INTO visitor DEFAULT VALUES RETURNING uuid_extract_version(code)") == [(4,)]
 
 

@@ -18,7 +18,7 @@ from django.template.loader import render_to_string
 
 def replay(function):
     def watched(_link):
-        watch = warmup.Watch()
+        watch = warmup.LoadTracker()
         return function(), watch.loaded()
 
     result, loaded = in_replay(watched).value

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Claim, Goal, Job, JobState
+from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
@@ -27,7 +27,7 @@ def job_for(*endpoints, features=None, **details):
 
 def submit(backlog, *endpoints, checkpoints=(), **details):
     job = job_for(*endpoints, **details)
-    if backlog.claim(Claim(job.features, job.endpoint)):
+    if backlog.is_wanted(IsWanted(job.features, job.endpoint)):
         backlog.add(job, checkpoints)
 
 

@@ -19,7 +19,7 @@ def features_of_pair(*requests: RecordedUnit) -> Features:
 
 
 @dataclass(frozen=True)
-class Claim:
+class IsWanted:
     """Asks whether a job with these features may be needed. That spares the service most of the others."""
 
     features: Features
@@ -92,14 +92,14 @@ class Goal(Enum):
 
 @dataclass(frozen=True)
 class Await:
-    """Asks for the ``Status``, once the goal is reached, the time has run out, or this timeout has passed."""
+    """Asks for the ``BacklogStatus``, once the goal is reached, the time has run out, or this timeout has passed."""
 
     goal: Goal
     timeout_s: float
 
 
 @dataclass(frozen=True, kw_only=True)
-class Status:
+class BacklogStatus:
     may_go_on: bool
     """Whether the goal is reached, or the time has run out."""
     stages: int

@@ -99,7 +99,7 @@ Schema = PostgresSchema | SqliteSchema
 
 
 @dataclass
-class Declarations:
+class OrmSchema:
     """What an ORM contributes to the copy. SQLite does not know, for example, that a CHAR(32) is a UUID."""
 
     caveats: list[str] = field(default_factory=list)

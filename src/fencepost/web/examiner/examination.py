@@ -28,7 +28,7 @@ from fencepost.web.execution.preparation import (
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.explanation.diagnostics import explain_crash, explain_early_start, explain_race, with_note_on_rows
-from fencepost.web.explanation.regression_tests.writer import Participants, Writer
+from fencepost.web.explanation.regression_tests.writer import Participants, RegressionTestWriter
 from fencepost.web.scenarios.crashes import explore_crashes
 from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
 from fencepost.web.scenarios.followers import Followers
@@ -52,7 +52,7 @@ class Examination:
         self._options = options
         self._results = results
         self._followers = followers
-        self._tests = Writer(copy, options, results)
+        self._tests = RegressionTestWriter(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
         """Yield between the stages."""
@@ -102,10 +102,10 @@ class Examination:
         delivery = declarations.delivery_of(first.recording)
         if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:
             raise Unstaged(delivery.overlap_rule)
-        with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as stage:
-            race = self._race(stage.testbed, stage.parts, stage.alone, Scenario.PAIR)
-            participants = Participants(stage.parts, stage.parts[stage.host].replayer, is_aligned=stage.is_aligned)
-            examined = next(part for part in stage.parts if not part.replayer.recording.is_partner)
+        with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as pair:
+            race = self._race(pair.testbed, pair.parts, pair.alone, Scenario.PAIR)
+            participants = Participants(pair.parts, pair.parts[pair.host].replayer, is_aligned=pair.is_aligned)
+            examined = next(part for part in pair.parts if not part.replayer.recording.is_partner)
             self._report(self._explore(race, examined), race.scenario, participants)
         self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
 

@@ -62,11 +62,11 @@ class Examiner:
                 resources.callback(replayer.close)
             try:
                 for _ in self._stages(job, replayers, Workspace(copies, scratch, self.options), state):
-                    yield self._presentable(state, job)
+                    yield self._for_report(state, job)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
                 state.fail(job, as_obstacle(error))
         state.is_finished = True
-        yield self._presentable(state, job)
+        yield self._for_report(state, job)
 
     def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
         first, *others = replayers[: len(job.requests)]
@@ -89,7 +89,7 @@ class Examiner:
             yield
             workspace.copy_for(first)  # another job may have chosen another isolation level
 
-    def _presentable(self, state: JobState, job: Job) -> JobState:
+    def _for_report(self, state: JobState, job: Job) -> JobState:
         if state.results.pairs.unstaged or any(endpoint.obstacles for endpoint in state.results.endpoints.values()):
             _conceal_secrets(state.results, job)
             if outage := self._outage():

@@ -72,7 +72,7 @@ class ActorPart:
 
 
 @dataclass(frozen=True)
-class Served:
+class ActorResult:
     """The result of an actor. The oracle compares what the client and the outside world can tell apart."""
 
     outline: str
@@ -132,7 +132,7 @@ class Relay:
         self._previous: object = None
         self._ended_before = shared.ended
 
-    def run(self) -> Served:
+    def run(self) -> ActorResult:
         self._begin()
         with contextlib.closing(self._redis):
             response = self._relay()
@@ -140,7 +140,7 @@ class Relay:
         if response is None:
             self._shared.undelivered[self._part.replayer] = self._undelivered
         effects = tuple(effect for effect in self._effects if effect.kind is not EffectKind.LOGIN)
-        return Served(
+        return ActorResult(
             outline=response.outline if response else CRASHED,
             effect_names=tuple(effect.call.name for effect in self._effects),
             effects=effects,

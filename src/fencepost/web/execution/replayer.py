@@ -15,7 +15,7 @@ from fencepost.web.data.obstacles import Aborted, Blocked, NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ISOLATION_LEVEL
 from fencepost.web.data.recordings import RecordedUnit
-from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.schemas import OrmSchema
 from fencepost.web.data.translation import Translation
 from fencepost.web.execution.database.copies import Copies, Copy
 from fencepost.web.replay.files.overlay import execution_directory
@@ -49,7 +49,7 @@ class Replayer:
         for lifeline in list(self._replay_lifelines):
             lifeline.close()
 
-    def create_tables(self, setup: ReplaySetup) -> Declarations:
+    def create_tables(self, setup: ReplaySetup) -> OrmSchema:
         """A migration that writes a file, hangs or exits ends its fork, so the ORM gets a second one to do without."""
         snapshot = self.recording.snapshot
         try:
@@ -88,11 +88,11 @@ class Replayer:
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables
 
-    def _create_tables(self, request: CreateTables) -> Declarations:
+    def _create_tables(self, request: CreateTables) -> OrmSchema:
         with self._fork(request) as fork:
             while isinstance(message := _receive_in_time(fork), Executing):
                 fork.send(None)
-            return cast("Declarations", message)
+            return cast("OrmSchema", message)
 
     @contextlib.contextmanager
     def _fork(self, message: object) -> Iterator[Channel]:

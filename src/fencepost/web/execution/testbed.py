@@ -25,7 +25,7 @@ from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Declarations
 from fencepost.web.data.recordings import SESSION_TABLES, TableRows
 from fencepost.web.data.rules import Rule
-from fencepost.web.execution.actors import ActorPart, Relay, Served, SharedState
+from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
 from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of
 from fencepost.web.execution.names import is_named_like_log
 from fencepost.web.replay.invariants import Violations
@@ -140,10 +140,10 @@ class RequestRun:
         return self.observation.execution
 
     @cached_property
-    def results(self) -> list[Served]:
+    def results(self) -> list[ActorResult]:
         """In the order of the actors."""
         outcomes = sorted(self.execution.outcomes.items())
-        return [cast("Served", outcome.value) for _, outcome in outcomes]
+        return [cast("ActorResult", outcome.value) for _, outcome in outcomes]
 
     @property
     def outlines(self) -> list[str]:
@@ -246,7 +246,7 @@ class _ReplayExecutor(Executor):
         outcome = self._call("an invariant", partial(self._act, check), changed)
         if outcome.error is not None:
             raise outcome.error
-        return replace(observation, violations=cast("Served", outcome.value).violations)
+        return replace(observation, violations=cast("ActorResult", outcome.value).violations)
 
-    def _act(self, part: ActorPart) -> Served:
+    def _act(self, part: ActorPart) -> ActorResult:
         return Relay(part, self._shared).run()

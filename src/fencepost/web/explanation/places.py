@@ -148,7 +148,10 @@ def place_of_crash(crash: HarmfulCrash, steps: tuple[Step, Step] | None) -> Plac
     if steps is None:
         return _place_of_one_step(crash.harm, [crash.once, crash.run])
     surviving, lost = steps
-    labels = (f"{_deed(surviving, crash.harm)}, which lasts", f"{_deed(lost, crash.harm)}, which the crash loses")
+    labels = (
+        f"{_describe_step(surviving, crash.harm)}, which lasts",
+        f"{_describe_step(lost, crash.harm)}, which the crash loses",
+    )
     points_at_first = crash.harm.symptom not in (Symptom.HALF_DONE, Symptom.EFFECT_LOST)
     lines = responsible_lines(surviving.stack, lost.stack, first_is_read=False)
     return _place(lines, labels, points_at_first=points_at_first)
@@ -242,18 +245,18 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
             closing = [each for each in _writes(alone) if each.effects.written_tables & tables]
             later = [Step.of(each) for each in closing if each.began > read.began] or later
         act = later[0]
-        labels = (f"reads {_chief(tables, harm)}", _deed(act, harm))
+        labels = (f"reads {_main_table(tables, harm)}", _describe_step(act, harm))
         lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
         yield ReadWindow(actor, alone, read, act, _place(lines, labels))
 
 
-def _deed(step: Step, harm: Harm) -> str:
+def _describe_step(step: Step, harm: Harm) -> str:
     if step.statement is None:
         return f"calls `{harm.subject}`"
-    return f"writes {_chief(step.statement.effects.written_tables, harm)}"
+    return f"writes {_main_table(step.statement.effects.written_tables, harm)}"
 
 
-def _chief(tables: Collection[str], harm: Harm) -> str:
+def _main_table(tables: Collection[str], harm: Harm) -> str:
     return harm.subject if harm.subject in tables else min(tables)
 
 

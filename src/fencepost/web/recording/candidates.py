@@ -9,7 +9,7 @@ from typing import NamedTuple
 import psutil
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Claim, Features, IsKnown, Job, features_of_pair
+from fencepost.web.data.jobs import Features, IsKnown, IsWanted, Job, features_of_pair
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.units import Intent, UnitKind
 from fencepost.web.recording.traces import RequestTrace
@@ -63,7 +63,7 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         distinct = _distinct(candidates)
         for pair in _pairs(distinct) if is_affected else ():
             job = _job(pair, features_of_pair(*(each.recording for each in pair)))
-            if service.ask(Claim(job.features)):
+            if service.ask(IsWanted(job.features)):
                 with _branches(pair, job) as branches:
                     service.ask(job, branches)
 
@@ -77,7 +77,7 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         wanted = [
             (candidate, job, stack.enter_context(_branches([candidate], job)))
             for candidate, job in jobs
-            if service.ask(Claim(job.features, None if job.is_survey else job.endpoint))
+            if service.ask(IsWanted(job.features, None if job.is_survey else job.endpoint))
         ]
         for candidate, job, branches in wanted:
             service.ask(job, [candidate.checkpoint.channel, *branches] if job.joins_pool else branches)

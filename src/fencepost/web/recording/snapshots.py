@@ -41,7 +41,7 @@ WHERE p.oid >= 16384 AND provolatile = 'v' AND prokind = 'f' AND lanname NOT IN 
 
 def read_functions(connection: Any) -> list[tuple[str, str | None]]:
     """Return the name of each function of PostgreSQL that is allowed to write, and its body if that is SQL."""
-    with contextlib.closing(connection.cursor()) as cursor, _unnoticed(connection, cursor):
+    with contextlib.closing(connection.cursor()) as cursor, _without_side_effects(connection, cursor):
         cursor.execute(_VOLATILE_FUNCTIONS)
         return [(name, body) for name, body in cursor.fetchall()]
 
@@ -61,7 +61,7 @@ def take_snapshot(connection: Any, vendor: str) -> Snapshot:
         if vendor == "sqlite":
             schema = sqlite_schema.read_schema(query)
             return Snapshot(_tables(schema, _read_sqlite(query, schema.columns)), schema)
-        with _unnoticed(connection, cursor):
+        with _without_side_effects(connection, cursor):
             schema = postgres_schema.read_schema(query)
             rows = _read_postgres(query, schema.columns)
             # The server, the role, the options of the connection or a SET may have chosen it.
@@ -106,7 +106,7 @@ def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> 
 
 
 @contextlib.contextmanager
-def _unnoticed(connection: Any, cursor: Any) -> Iterator[None]:
+def _without_side_effects(connection: Any, cursor: Any) -> Iterator[None]:
     """Leave no lock, no setting and no error behind."""
     ending = ["ROLLBACK TO SAVEPOINT fencepost", "RELEASE SAVEPOINT fencepost"]
     try:

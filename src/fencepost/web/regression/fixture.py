@@ -105,11 +105,11 @@ class ReplayFixture:
             copy = self._copy_for(first.part)
             self._workspace.prepare(second.part.replayer, copy)
             declarations = self._workspace.options.declarations
-            stage = self._resources.enter_context(staged(copy, [first.part, second.part], declarations))
+            pair = self._resources.enter_context(staged(copy, [first.part, second.part], declarations))
         except NotExamined as obstacle:
             raise Inconclusive(f"the two requests cannot be staged: {obstacle}") from None
-        self._hand_to_race(copy, stage.testbed)
-        return [self._request(part, alone) for part, alone in zip(stage.parts, stage.alone, strict=True)]
+        self._hand_to_race(copy, pair.testbed)
+        return [self._request(part, alone) for part, alone in zip(pair.parts, pair.alone, strict=True)]
 
     def check_early_start(self, request: RequestActor, task: str) -> None:
         """Fail if it does harm that a worker starts this task as soon as the request has enqueued it."""

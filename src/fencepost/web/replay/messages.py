@@ -35,7 +35,7 @@ class ReplaySetup:
 
 @dataclass(frozen=True)
 class CreateTables:
-    """The reply is the ORM's ``Declarations``."""
+    """The reply is the ORM's ``OrmSchema``."""
 
     setup: ReplaySetup
     snapshot: Snapshot

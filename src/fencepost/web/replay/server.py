@@ -27,7 +27,7 @@ from fencepost.web.adapters.orms.translating import translating
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import OrmName
-from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.schemas import OrmSchema
 from fencepost.web.data.translation import Translation, Translator
 from fencepost.web.data.units import Ending, Outcome, Production, Unit
 from fencepost.web.replay import warmup
@@ -143,7 +143,7 @@ class ForkServer:
         self._production = Production(setup.settings, self._orm.commit_injected, RelayedBroker(self._link))
 
     def _create_tables(self, message: CreateTables) -> object:
-        def create(setup: ReplaySetup) -> Declarations:
+        def create(setup: ReplaySetup) -> OrmSchema:
             self._redirect(setup, lambda _stack: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot, message.migration_failure)
 
@@ -166,13 +166,13 @@ class ForkServer:
         warmup.load_django_routes()
 
     def _replay(self, message: StartReplay, threads: LostThreads) -> Responded | NotExamined:
-        watch = warmup.Watch()
+        tracker = warmup.LoadTracker()
         start_clock(self._request_time, message.elapsed_s)
         self._overlay.begin()
         if message.checks_invariants:
             with threads.replaced(self._link), self._request.application_context():
                 violations = check(self._invariants, self._orm)
-            return Responded(Outcome(Ending.ACCEPTED, "checked"), watch.loaded(), violations=violations)
+            return Responded(Outcome(Ending.ACCEPTED, "checked"), tracker.loaded(), violations=violations)
         try:
             if message.task is None:
                 with self._as_user(message.translation):
@@ -182,7 +182,7 @@ class ForkServer:
                     outcome = self._run(_load_task(message.task), threads)
         except NotExamined as obstacle:
             return obstacle
-        return Responded(outcome, watch.loaded(), self._file_patches.failure_behind(outcome.error))
+        return Responded(outcome, tracker.loaded(), self._file_patches.failure_behind(outcome.error))
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
         if not translation:

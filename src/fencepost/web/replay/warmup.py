@@ -38,7 +38,7 @@ class _Cache(NamedTuple):
     passes_values: bool = False
 
 
-class Watch:
+class LoadTracker:
     """Tells what a process has loaded since this was created.
 
     It relies on the order of dicts, and touches only the new entries: any other would cost a copy of its page.

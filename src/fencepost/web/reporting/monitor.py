@@ -9,7 +9,7 @@ from fencepost.base.text import counted, one_line
 from fencepost.findings.display import Display, Progress
 from fencepost.findings.layout import describe_location
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Collect, Goal, Status
+from fencepost.web.data.jobs import Await, BacklogStatus, Collect, Goal
 from fencepost.web.data.results import Results
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.report import Report
@@ -70,11 +70,11 @@ class Monitor:
             self._clear_progress()
             yield
 
-    def _update(self, question: Await) -> Status | None:
+    def _update(self, question: Await) -> BacklogStatus | None:
         """Return None if there is no reason to wait."""
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:  # Ctrl-C could leave an old one unusable
-                status: Status = service.ask(question)
+                status: BacklogStatus = service.ask(question)
                 results = service.ask(Collect()) if status.stages != self._stages else None
         except (EOFError, OSError):
             return None
@@ -95,7 +95,7 @@ class Monitor:
             with self._terminal:
                 self._display.announce(headlines)
 
-    def _show_progress(self, status: Status, goal: Goal) -> None:
+    def _show_progress(self, status: BacklogStatus, goal: Goal) -> None:
         text = f"fencepost: examined {status.finished} of {counted(status.jobs, 'request')}"
         if goal is Goal.ROOM:
             text += " so far"

@@ -133,8 +133,8 @@ def _with_follower(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
     if harm.is_error or not (harm.extra or harm.missing):
         return crash
     part = ActorPart(crash.parts[0].replayer)
-    breakage = followers.broken_by(crash.run.testbed, crash.parts, (), correct_after_crash(part))
-    if breakage is None:
+    failure = followers.broken_by(crash.run.testbed, crash.parts, (), correct_after_crash(part))
+    if failure is None:
         return crash
-    harm = replace(as_broken(harm, crash.run), follower=breakage.endpoint)
-    return replace(crash, harm=harm, run=breakage.run, reference=breakage.reference)
+    harm = replace(as_broken(harm, crash.run), follower=failure.endpoint)
+    return replace(crash, harm=harm, run=failure.run, reference=failure.reference)

@@ -86,7 +86,7 @@ def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStar
         if not isinstance(judgment, Harm) or not isinstance(repeated, Harm):
             testbed.dismissals[judgment if isinstance(judgment, Rule) else Rule.UNCONFIRMED] += 1
         elif judgment.is_error:
-            return EarlyStart(schedules, HarmfulRace(judgment, run, baseline).minding_mocked_locks())
+            return EarlyStart(schedules, HarmfulRace(judgment, run, baseline).demoted_for_mocked_locks())
         else:
             notes.append(HarmfulRace(judgment, run, baseline))
     return EarlyStart(schedules, next(iter(notes), None))

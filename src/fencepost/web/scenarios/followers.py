@@ -15,7 +15,7 @@ from fencepost.web.execution.testbed import RequestRun, Testbed
 
 
 @dataclass(frozen=True)
-class Breakage:
+class FollowerFailure:
     """In both runs, the follower is the last actor."""
 
     endpoint: str
@@ -31,7 +31,7 @@ class Followers:
 
     def broken_by(
         self, testbed: Testbed, parts: Sequence[ActorPart], schedule: Schedule, correct: Sequence[Sequence[ActorPart]]
-    ) -> Breakage | None:
+    ) -> FollowerFailure | None:
         """``correct`` has the serial runs that are allowed. A follower that cannot be replayed says nothing."""
         for replayer in self.replayers:
             follower = ActorPart(replayer)
@@ -42,7 +42,7 @@ class Followers:
                     continue
                 references = [testbed.run(*each, follower) for each in correct]
                 if _is_broken(run, references, replayer.recording.code):
-                    return Breakage(replayer.recording.endpoint, run, references[0])
+                    return FollowerFailure(replayer.recording.endpoint, run, references[0])
         return None
 
 

@@ -39,7 +39,7 @@ class HarmfulRace:
     reference: RequestRun | None = None
     """If an endpoint is broken, the same three requests without a race."""
 
-    def minding_mocked_locks(self) -> Self:
+    def demoted_for_mocked_locks(self) -> Self:
         is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
         return replace(self, harm=replace(self.harm, rule=Rule.MOCKED_LOCK)) if is_doubtful else self
 
@@ -121,7 +121,7 @@ class RequestRace:
                 if isinstance(result, Rule):
                     testbed.dismissals[result] += 1
                 else:
-                    new.append(result.minding_mocked_locks())
+                    new.append(result.demoted_for_mocked_locks())
                     self._confirmed_causes.add(_cause_of(race.harm))
         self.found += new
         return new
@@ -279,11 +279,11 @@ class RequestRace:
         if not all(race.baseline.accepted(race.run)):
             correct += [[first], [second]]
         distinct = list(dict.fromkeys(map(tuple, correct)))
-        breakage = self._followers.broken_by(self.testbed, self._parts, race.run.execution.schedule, distinct)
-        if breakage is None:
+        failure = self._followers.broken_by(self.testbed, self._parts, race.run.execution.schedule, distinct)
+        if failure is None:
             return race
-        harm = replace(as_broken(race.harm, race.run), follower=breakage.endpoint)
-        return replace(race, harm=harm, run=breakage.run, reference=breakage.reference)
+        harm = replace(as_broken(race.harm, race.run), follower=failure.endpoint)
+        return replace(race, harm=harm, run=failure.run, reference=failure.reference)
 
     def _is_guarded_by_session(self, baseline: Baseline) -> bool:
         """Return whether a serial repeat is refused only because the first request has changed the session.

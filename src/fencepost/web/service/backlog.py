@@ -22,12 +22,12 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Claim, Features, Goal, Job, JobState, Status, features_of_pair
+from fencepost.web.data.jobs import Await, BacklogStatus, Features, Goal, IsWanted, Job, JobState, features_of_pair
 from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
 from fencepost.web.replay.checkpoint import branch_of
-from fencepost.web.service.deduplication import Claims, Need
+from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.pool import Choice, Member, Pool
 
 MAX_JOBS = 64
@@ -69,9 +69,9 @@ class Backlog:
 
     def __init__(self, options: Options) -> None:
         self._min_jobs = 2 * options.processes
-        self._patience = _Patience(options.max_time_s)
+        self._wait_budget = _WaitBudget(options.max_time_s)
         self._changed = threading.Condition()
-        self._claims = Claims()
+        self._deduplicator = Deduplicator()
         self._open: list[OpenJob] = []
         self._recorded = Results()
         self._closed: dict[int, Results] = {}
@@ -88,16 +88,16 @@ class Backlog:
         with self._changed:
             self._recorded.add(results)
 
-    def claim(self, claim: Claim) -> bool:
+    def is_wanted(self, question: IsWanted) -> bool:
         with self._changed:
-            is_open = self._claims.is_open(claim.features)
-            if not is_open and claim.endpoint is not None:
-                self._passed_over[claim.endpoint] |= claim.features
+            is_open = self._deduplicator.is_open(question.features)
+            if not is_open and question.endpoint is not None:
+                self._passed_over[question.endpoint] |= question.features
             return is_open
 
     def is_known(self, features: Features) -> bool:
         with self._changed:
-            return self._claims.is_known(features)
+            return self._deduplicator.is_known(features)
 
     def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         with self._changed:
@@ -132,7 +132,9 @@ class Backlog:
             if not taken.stages:
                 # One footprint is enough for a partner. Of the other payloads, a few more get a turn.
                 is_surveyed = taken.job.is_partner and not taken.job.is_other_payload and state.footprint is not None
-                self._claims.settle(taken.number, taken.job.features, is_examined=state.is_examined or is_surveyed)
+                self._deduplicator.settle(
+                    taken.number, taken.job.features, is_examined=state.is_examined or is_surveyed
+                )
                 if taken.number in self._newcomers:
                     self._newcomers[taken.number].footprint = state.footprint
             taken.stages += 1
@@ -141,17 +143,17 @@ class Backlog:
                 self._close(taken)
             self._update()
 
-    def wait(self, request: Await) -> Status:
+    def wait(self, request: Await) -> BacklogStatus:
         def is_reached() -> bool:
             return not self._is_full(self._open) if request.goal is Goal.ROOM else not self._open
 
         with self._changed:
             if not is_reached():
-                with self._patience.waiting() as remaining_s:
+                with self._wait_budget.waiting() as remaining_s:
                     self._changed.wait_for(is_reached, min(request.timeout_s, remaining_s))
             jobs = [each for each in self._open if each.stages or self._need_for(each) is Need.NEEDED]
-            return Status(
-                may_go_on=is_reached() or self._patience.has_run_out,
+            return BacklogStatus(
+                may_go_on=is_reached() or self._wait_budget.has_run_out,
                 stages=self._stages,
                 jobs=len(self._closed) + len(jobs),
                 begun=len(self._closed) + sum(each.stages > 0 for each in jobs),
@@ -166,25 +168,25 @@ class Backlog:
             for number in sorted(by_job):
                 results.add(by_job[number])
             results.pairs.left_out |= self._pool.left_out
-            results.is_out_of_time = bool(results.unfinished) and self._patience.has_run_out
+            results.is_out_of_time = bool(results.unfinished) and self._wait_budget.has_run_out
             for name, features in self._passed_over.items():
-                if self._claims.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
+                if self._deduplicator.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
             return results
 
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
-        self._claims.add(self._numbers, job.features)
+        self._deduplicator.add(self._numbers, job.features)
         self._open.append(OpenJob(self._numbers, job, checkpoints))
 
     def _update(self) -> None:
-        self._remove_needless()
+        self._remove_redundant()
         for members in self._new_pairs():
             requests = [member.recording for member in members]
             size = sum(member.memory_bytes for member in members)
             job = Job(requests=requests, features=features_of_pair(*requests), is_from_pool=True, memory_bytes=size)
             self._open_job(job, [branch_of(member.checkpoint) for member in members])
-        if self._patience.has_run_out:
+        if self._wait_budget.has_run_out:
             self._make_room()
         self._changed.notify_all()
 
@@ -201,7 +203,7 @@ class Backlog:
             yield from self._pool.drain()
 
     def _need_for(self, open_job: OpenJob) -> Need:
-        return self._claims.need_for(open_job.number, open_job.job.features)
+        return self._deduplicator.need_for(open_job.number, open_job.job.features)
 
     def _is_ready(self, open_job: OpenJob, examiner: int) -> bool:
         if open_job.examiner is None:
@@ -212,9 +214,9 @@ class Backlog:
         is_large = len(jobs) >= MAX_JOBS or sum(each.job.memory_bytes for each in jobs) >= MAX_MEMORY_BYTES
         return is_large and len(jobs) >= self._min_jobs
 
-    def _remove_needless(self) -> None:
+    def _remove_redundant(self) -> None:
         for open_job in list(self._open):
-            if open_job.examiner is None and self._need_for(open_job) is Need.NEEDLESS:
+            if open_job.examiner is None and self._need_for(open_job) is Need.REDUNDANT:
                 self._open.remove(open_job)
                 open_job.close_checkpoints()
                 if not (open_job.job.is_pair or open_job.job.is_survey):
@@ -228,7 +230,7 @@ class Backlog:
             dropped.is_dropped = True
             if dropped.examiner is None:
                 self._close(dropped)
-                self._claims.withdraw(dropped.number, dropped.job.features)
+                self._deduplicator.withdraw(dropped.number, dropped.job.features)
 
     def _close(self, open_job: OpenJob) -> None:
         self._closed[open_job.number] = self._results_of(open_job)
@@ -249,7 +251,7 @@ class Backlog:
         return results
 
 
-class _Patience:
+class _WaitBudget:
     """Adds up the time in which any process of pytest waits for the examination."""
 
     def __init__(self, max_time_s: float) -> None:

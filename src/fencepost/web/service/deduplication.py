@@ -17,42 +17,42 @@ MAX_ATTEMPTS = 3
 class Need(Enum):
     NEEDED = auto()
     STANDING_BY = auto()
-    NEEDLESS = auto()
+    REDUNDANT = auto()
 
 
-class Claims:
+class Deduplicator:
     """A job is known by its number, and the numbers rise."""
 
     def __init__(self) -> None:
-        self._claimants: defaultdict[Hashable, list[int]] = defaultdict(list)
+        self._jobs_by_feature: defaultdict[Hashable, list[int]] = defaultdict(list)
         self._examined: set[Hashable] = set()
         self._succeeded: set[int] = set()
         self._failed: set[int] = set()
 
     def is_open(self, features: Features) -> bool:
         """Return whether another job with these features may turn out to be needed."""
-        return any(len(self._claimants[feature]) < MAX_ATTEMPTS for feature in features - self._examined)
+        return any(len(self._jobs_by_feature[feature]) < MAX_ATTEMPTS for feature in features - self._examined)
 
     def is_known(self, features: Features) -> bool:
-        return all(feature in self._examined or self._claimants[feature] for feature in features)
+        return all(feature in self._examined or self._jobs_by_feature[feature] for feature in features)
 
     def add(self, number: int, features: Features) -> None:
         for feature in features - self._examined:
-            if len(self._claimants[feature]) < MAX_ATTEMPTS:
-                self._claimants[feature].append(number)
+            if len(self._jobs_by_feature[feature]) < MAX_ATTEMPTS:
+                self._jobs_by_feature[feature].append(number)
 
     def need_for(self, number: int, features: Features) -> Need:
-        queues = [self._claimants[feature] for feature in features if number in self._claimants[feature]]
+        queues = [self._jobs_by_feature[feature] for feature in features if number in self._jobs_by_feature[feature]]
         earlier = [set(queue[: queue.index(number)]) - self._failed for queue in queues]
         if not all(earlier):
             return Need.NEEDED
-        return Need.NEEDLESS if all(each & self._succeeded for each in earlier) else Need.STANDING_BY
+        return Need.REDUNDANT if all(each & self._succeeded for each in earlier) else Need.STANDING_BY
 
     def withdraw(self, number: int, features: Features) -> None:
         """Let no other job stand by for one that will not be tried."""
         for feature in features:
-            if number in self._claimants[feature]:
-                self._claimants[feature].remove(number)
+            if number in self._jobs_by_feature[feature]:
+                self._jobs_by_feature[feature].remove(number)
 
     def settle(self, number: int, features: Features, *, is_examined: bool) -> None:
         if is_examined:
@@ -63,4 +63,4 @@ class Claims:
 
     def has_failed(self, features: Features) -> bool:
         """Return whether one of these was tried, and is not examined."""
-        return any(self._failed.intersection(self._claimants[feature]) for feature in features - self._examined)
+        return any(self._failed.intersection(self._jobs_by_feature[feature]) for feature in features - self._examined)

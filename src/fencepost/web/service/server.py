@@ -21,7 +21,7 @@ from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Abandon, Advance, Await, Claim, Collect, IsKnown, Job, JobState, TestsEnded
+from fencepost.web.data.jobs import Abandon, Advance, Await, Collect, IsKnown, IsWanted, Job, JobState, TestsEnded
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
@@ -64,8 +64,8 @@ class Service:
 
     def _reply(self, message: object, checkpoints: list[Channel]) -> object:
         match message:
-            case Claim():
-                return self._backlog.claim(message)
+            case IsWanted():
+                return self._backlog.is_wanted(message)
             case IsKnown():
                 return self._backlog.is_known(message.features)
             case Job():

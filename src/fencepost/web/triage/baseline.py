@@ -12,7 +12,7 @@ from typing import Self
 
 from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.execution.actors import Served
+from fencepost.web.execution.actors import ActorResult
 from fencepost.web.execution.changes import Changes, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
 
@@ -57,7 +57,7 @@ class UsualAnswer:
     outline: str
     quiet_refusal: QuietRefusal | None = None
 
-    def is_given_by(self, served: Served) -> bool:
+    def is_given_by(self, served: ActorResult) -> bool:
         if served.outline != self.outline:
             return False
         return self.quiet_refusal is None or self.quiet_refusal.is_absent_from(words_of(served))
@@ -84,7 +84,7 @@ def usual_answer(
     return UsualAnswer(answer.outline, refusal) if refusal.is_recognizable else answer
 
 
-def words_of(served: Served) -> Words:
+def words_of(served: ActorResult) -> Words:
     """Return the parts of a body, and of the query of a redirect. In JSON, they are the keys and ``key=value``."""
     response = served.response
     if response is None:

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 from fencepost.program.call_sites import CallStack
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.recordings import OrmName, Snapshot
-from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.schemas import OrmSchema
 
 MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"
 
@@ -64,7 +64,7 @@ class Redirection(Protocol):
     def load_drivers() -> None:
         """Called before the sandbox is in force: without its binary package, psycopg starts a program to find libpq."""
 
-    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> OrmSchema:
         """Create those tables of the snapshot that the ORM knows better than the test's database does."""
 
     async def commit_injected(self) -> None:

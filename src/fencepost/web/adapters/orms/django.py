@@ -14,7 +14,7 @@ from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.production_settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
 from fencepost.web.data.recordings import OrmName, Snapshot
-from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.schemas import OrmSchema
 
 MODULE = "django.db.backends.utils"
 ALIAS = "default"
@@ -104,7 +104,7 @@ class DjangoRedirection:
             reason = f"needs a PostgreSQL driver for Django ({error}); run pip install psycopg2-binary"
             raise UnsupportedStack(reason) from None
 
-    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> OrmSchema:
         return create_tables(django_module("db").connections[ALIAS], snapshot, migration_failure)
 
     async def commit_injected(self) -> None:

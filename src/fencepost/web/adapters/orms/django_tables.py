@@ -14,7 +14,7 @@ from fencepost.web.adapters.patchers import active_patchers
 from fencepost.web.data.recordings import Snapshot
 from fencepost.web.data.schemas import (
     THE_COPY,
-    Declarations,
+    OrmSchema,
     PostgresSchema,
     Schema,
     TableName,
@@ -31,21 +31,21 @@ _UNDEFINED = ("42883", "42704", "3F000")
 """The SQLSTATEs for a function, an object such as an operator class, and a schema that do not exist."""
 
 
-def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -> Declarations:
+def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -> OrmSchema:
     # A test may have installed further apps.
     models = django_module("apps").apps.get_models(include_auto_created=True, include_swapped=True)
     _undo_overrides()
     _undo_mocks()
-    declarations = (
+    orm_schema = (
         _start_over(connection, migration_failure) if migration_failure else _migrate(connection, snapshot.schema)
     )
     missing = snapshot.tables.keys() - set(connection.introspection.table_names())
     if missing:
         by_table = _models_by_table(models, missing)
         _create_from_models(connection, by_table.values())
-        declarations.column_types = _column_types(connection, by_table, snapshot.schema)
-        declarations.has_migrated = False  # so that these get the unique indexes of the test database
-    return declarations
+        orm_schema.column_types = _column_types(connection, by_table, snapshot.schema)
+        orm_schema.has_migrated = False  # so that these get the unique indexes of the test database
+    return orm_schema
 
 
 def _undo_overrides() -> None:
@@ -68,16 +68,16 @@ def _undo_mocks() -> None:
                 patcher.__exit__(None, None, None)
 
 
-def _migrate(connection: Any, schema: Schema) -> Declarations:
+def _migrate(connection: Any, schema: Schema) -> OrmSchema:
     extensions = Extensions(connection)
     with connection.execute_wrapper(extensions):
         extensions.create_those_of(schema)
-        declarations = _run_migrations(connection)
-    declarations.caveats += extensions.caveats
-    return declarations
+        orm_schema = _run_migrations(connection)
+    orm_schema.caveats += extensions.caveats
+    return orm_schema
 
 
-def _run_migrations(connection: Any) -> Declarations:
+def _run_migrations(connection: Any) -> OrmSchema:
     command = django_module("core.management.commands.migrate").Command()  # pytest-django and projects replace it
     try:
         django_module("core.management").call_command(
@@ -86,16 +86,16 @@ def _run_migrations(connection: Any) -> Declarations:
     except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
         return _start_over(connection, error_text(error))
     if _skips_migrations():
-        return Declarations([f"{FROM_MODELS}, because the tests run without migrations"])
-    return Declarations(has_migrated=True)
+        return OrmSchema([f"{FROM_MODELS}, because the tests run without migrations"])
+    return OrmSchema(has_migrated=True)
 
 
-def _start_over(connection: Any, failure: str) -> Declarations:
+def _start_over(connection: Any, failure: str) -> OrmSchema:
     connection.close()
     connection.connect()  # a failed schema editor may have left its atomic block open
     with connection.cursor() as cursor:
         cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-    return Declarations([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({failure})"])
+    return OrmSchema([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({failure})"])
 
 
 def _skips_migrations() -> bool:

@@ -13,12 +13,12 @@ from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStateme
 from fencepost.web.adapters.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, load_drivers
 from fencepost.web.adapters.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
-from fencepost.web.adapters.orms.sqlalchemy_tables import declarations_for
+from fencepost.web.adapters.orms.sqlalchemy_tables import orm_schema_for
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.production_settings import ISOLATION_LEVEL
 from fencepost.web.data.recordings import OrmName, Snapshot
-from fencepost.web.data.schemas import Declarations
+from fencepost.web.data.schemas import OrmSchema
 
 MODULE = "sqlalchemy"
 OLDEST_VERSION = (1, 4)
@@ -82,9 +82,9 @@ class SqlAlchemyRedirection:
     def load_drivers() -> None:
         load_drivers()
 
-    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:  # noqa: ARG002 - it runs none
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> OrmSchema:  # noqa: ARG002 - it runs none
         """Create none: the metadata may differ from the tables that migrations have made."""
-        return declarations_for(snapshot.schema)
+        return orm_schema_for(snapshot.schema)
 
     async def commit_injected(self) -> None:
         await self._sessions.commit()

@@ -14,7 +14,7 @@ from fencepost.base.heap import instances_of
 from fencepost.storage.postgres.connection import literal
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.data.project import PROJECT_DIRECTORY
-from fencepost.web.data.schemas import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
+from fencepost.web.data.schemas import THE_COPY, Definition, OrmSchema, Schema, SqliteSchema, TableName
 
 NOT_MIGRATED = f"{THE_COPY} lacks any constraint that only a migration creates, because the tests do not run Alembic"
 ONLY_SQLITE = THE_COPY + " lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
@@ -25,13 +25,13 @@ _DEPENDS_ON_DIALECT = re.compile(r"\b(dialect|engine)\.name\b|\bpostgresql_(wher
 _CONSTRAINT = re.compile(r"unique(?!=False)|constraint|trigger", re.IGNORECASE)
 
 
-def declarations_for(schema: Schema) -> Declarations:
-    declarations = Declarations(alembic_caveats(schema))
+def orm_schema_for(schema: Schema) -> OrmSchema:
+    orm_schema = OrmSchema(alembic_caveats(schema))
     if isinstance(schema, SqliteSchema):
-        compiler = _Compiler(declarations)
+        compiler = _Compiler(orm_schema)
         for name, table in _matching_tables(schema):
             compiler.add_table(name, table)
-    return declarations
+    return orm_schema
 
 
 def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
@@ -57,12 +57,12 @@ def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[int
 class _Compiler:
     """Leaves out whatever PostgreSQL's dialect cannot express. The definition in SQLite is then used instead."""
 
-    def __init__(self, declarations: Declarations) -> None:
+    def __init__(self, orm_schema: OrmSchema) -> None:
         self._sqlalchemy: Any = importlib.import_module("sqlalchemy")
         self._postgresql: Any = importlib.import_module("sqlalchemy.dialects.postgresql")
         self._dialect = self._postgresql.base.PGDialect(paramstyle="named")  # which leaves each % as it is
         self._ddl = self._dialect.ddl_compiler(self._dialect, None)
-        self._declarations = declarations
+        self._declarations = orm_schema
 
     def add_table(self, name: TableName, table: Any) -> None:
         for column in table.columns:

@@ -27,18 +27,18 @@ from fencepost.web.data.obstacles import InternalFailure, Mismatch, NotExamined,
 from fencepost.web.data.recordings import Snapshot, TableRows, Value
 from fencepost.web.data.schemas import (
     THE_COPY,
-    Declarations,
+    OrmSchema,
     PostgresSchema,
     Schema,
     SqliteSchema,
     TableName,
     table_keys,
 )
-from fencepost.web.execution.database.templates import Shortcomings, complete_schema
+from fencepost.web.execution.database.templates import SchemaGaps, complete_schema
 
 # ruff: noqa: S608 - all names and values are quoted
 
-CreateTables = Callable[[Address], Declarations]
+CreateTables = Callable[[Address], OrmSchema]
 """Lets the ORM create its tables at this address."""
 
 _COLUMNS = f"""
@@ -106,28 +106,28 @@ class Copies:
         key = hashlib.blake2b(repr(schema).encode(), digest_size=6).hexdigest()
         if key not in self._copies:
             template = f"{self._server.run_name}_{key}"
-            shortcomings = self._provide_template(template, schema, create_tables)
+            gaps = self._provide_template(template, schema, create_tables)
             name = f"{template}_{os.getpid()}"
             self._databases.create(name, template=template)
-            self._copies[key] = self._stack.enter_context(self._open(name, schema, shortcomings))
+            self._copies[key] = self._stack.enter_context(self._open(name, schema, gaps))
         for other in self._copies.keys() - {key}:  # the server limits the number of connections
             self._copies[other].database.disconnect()
         return self._copies[key]
 
-    def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> Shortcomings:
-        """The first examiner that needs the template creates it, and leaves its shortcomings for the others."""
+    def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> SchemaGaps:
+        """The first examiner that needs the template creates it, and leaves its gaps for the others."""
         with (self._directory / name).open("a+b") as record:
             fcntl.flock(record, fcntl.LOCK_EX)
             record.seek(0)
             if content := record.read():
-                return cast("Shortcomings", pickle.loads(content))  # noqa: S301 - the directory is private
-            declarations = self._let_orm_begin(name, schema, create_tables)
+                return cast("SchemaGaps", pickle.loads(content))  # noqa: S301 - the directory is private
+            orm_schema = self._let_orm_begin(name, schema, create_tables)
             with self._client(name, schema) as client:
-                shortcomings = complete_schema(client, schema, declarations)
-            pickle.dump(shortcomings, record)
-            return shortcomings
+                gaps = complete_schema(client, schema, orm_schema)
+            pickle.dump(gaps, record)
+            return gaps
 
-    def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> Declarations:
+    def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> OrmSchema:
         self._databases.create(name, template=EMPTY_TEMPLATE, in_utf8=True)
         with self._client(name, schema) as client:
             for namespace in {table.schema for table in schema.columns}:
@@ -142,14 +142,14 @@ class Copies:
                 raise
             self._databases.create(name, template=EMPTY_TEMPLATE, in_utf8=True)
             caveat = f"{THE_COPY} has only the schema of the test database, because the project {obstacle}"
-            return Declarations([caveat])
+            return OrmSchema([caveat])
 
     @contextlib.contextmanager
-    def _open(self, name: str, schema: Schema, shortcomings: Shortcomings) -> Iterator["Copy"]:
+    def _open(self, name: str, schema: Schema, gaps: SchemaGaps) -> Iterator["Copy"]:
         connect = functools.partial(self._server.connect, name)
         with self._proxy() as proxy, self._client(name, schema) as client:
             database = PrivateDatabase(proxy, connect)
-            copy = Copy(database, self._address(proxy, name), client, shortcomings)
+            copy = Copy(database, self._address(proxy, name), client, gaps)
             if isinstance(schema, SqliteSchema) and not schema.enforces_foreign_keys:
                 copy.tolerate_missing_parents()
             try:
@@ -178,11 +178,11 @@ class Copies:
 
 
 class Copy:
-    def __init__(self, database: PrivateDatabase, address: Address, client: Client, shortcomings: Shortcomings) -> None:
+    def __init__(self, database: PrivateDatabase, address: Address, client: Client, gaps: SchemaGaps) -> None:
         self.database = database
         self.address = address
-        self.caveats = shortcomings.caveats
-        self.wrong_types = shortcomings.wrong_types
+        self.caveats = gaps.caveats
+        self.wrong_types = gaps.wrong_types
         self._client = client
         columns: dict[TableName, dict[str, _Column]] = {}
         for schema, table, column, column_type, sequence in client.query(_COLUMNS):

@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterable, Iterator
 
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.data.schemas import (
-    Declarations,
     Definition,
+    OrmSchema,
     SqliteColumn,
     SqliteForeignKey,
     SqliteObject,
@@ -33,35 +33,35 @@ _TYPES = {
 _INTEGERS = ("smallint", "integer", "bigint")
 
 
-def translate(schema: SqliteSchema, declarations: Declarations, existing: Collection[TableName]) -> list[Definition]:
+def translate(schema: SqliteSchema, orm_schema: OrmSchema, existing: Collection[TableName]) -> list[Definition]:
     """Return what the copy needs in addition to the tables that the ORM has created."""
-    tables = [_Table(name, table, declarations) for name, table in schema.tables.items()]
+    tables = [_Table(name, table, orm_schema) for name, table in schema.tables.items()]
     new = [table for table in tables if table.name not in existing]
-    incomplete = {table.name: table for table in (new if declarations.has_migrated else tables)}
+    incomplete = {table.name: table for table in (new if orm_schema.has_migrated else tables)}
 
     definitions = [_namespace(name) for name in sorted({table.name.schema for table in new})]
-    definitions += declarations.prerequisites
+    definitions += orm_schema.prerequisites
     for table in new:
         definitions += table.create()
     for table in incomplete.values():
         definitions += table.unique_constraints()
-    definitions += declarations.constraints.values()
+    definitions += orm_schema.constraints.values()
     for each in schema.objects:
-        if each.kind == "index" and each.table in incomplete and each.name not in declarations.constraints:
+        if each.kind == "index" and each.table in incomplete and each.name not in orm_schema.constraints:
             definitions.append(incomplete[each.table].unique_index(each))
-        elif each.kind != "index" and (each.table in incomplete or not declarations.has_migrated):
+        elif each.kind != "index" and (each.table in incomplete or not orm_schema.has_migrated):
             definitions.append(_other_object(each))
     for table in new:
         definitions += table.foreign_keys()
     return definitions
 
 
-def special_types(schema: SqliteSchema, declarations: Declarations) -> dict[tuple[TableName, str], str]:
+def special_types(schema: SqliteSchema, orm_schema: OrmSchema) -> dict[tuple[TableName, str], str]:
     """Return the types that the models have in PostgreSQL, but not in SQLite. A DATETIME is not among them."""
     types = {}
     for name, table in schema.tables.items():
         for column in table.columns:
-            declared = declarations.column_types.get((name, column.name), column.type)
+            declared = orm_schema.column_types.get((name, column.name), column.type)
             if declared.upper() != column.type.upper():
                 types[name, column.name] = declared
     return types
@@ -93,10 +93,10 @@ def _plain_type(declared: str) -> str:
 
 
 class _Table:
-    def __init__(self, name: TableName, table: SqliteTable, declarations: Declarations) -> None:
+    def __init__(self, name: TableName, table: SqliteTable, orm_schema: OrmSchema) -> None:
         self.name = name
         self._table = table
-        self._declarations = declarations
+        self._declarations = orm_schema
         self._clauses = Clause(table.sql).items
         # The columns come before the constraints.
         self._column_clauses = dict(zip((column.name for column in table.columns), self._clauses, strict=False))

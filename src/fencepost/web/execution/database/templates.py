@@ -12,8 +12,8 @@ from fencepost.storage.sql.quoting import identifier
 from fencepost.web.data.obstacles import Mismatch
 from fencepost.web.data.schemas import (
     THE_COPY,
-    Declarations,
     Definition,
+    OrmSchema,
     Schema,
     SqliteSchema,
     TableName,
@@ -64,29 +64,29 @@ GROUP BY attrelid"""
 
 
 @dataclass(frozen=True)
-class Shortcomings:
+class SchemaGaps:
     caveats: list[str]
     """For the summary."""
     wrong_types: dict[str, str]
     """For the key of each table that has one, a column that lacks its type, as in ``item.place (geometry)``."""
 
 
-def complete_schema(client: Client, schema: Schema, declarations: Declarations) -> Shortcomings:
+def complete_schema(client: Client, schema: Schema, orm_schema: OrmSchema) -> SchemaGaps:
     """Raise ``Mismatch`` if a table or a column is still missing."""
     client.query(_DEFINE)
     if isinstance(schema, SqliteSchema):
-        types = special_types(schema, declarations)
-        _create_extensions(client, types.values(), () if declarations.has_migrated else _FUNCTION_EXTENSIONS)
-        failures = list(_define(client, translate(schema, declarations, _columns(client))))
+        types = special_types(schema, orm_schema)
+        _create_extensions(client, types.values(), () if orm_schema.has_migrated else _FUNCTION_EXTENSIONS)
+        failures = list(_define(client, translate(schema, orm_schema, _columns(client))))
         _lift_length_limits(client)
     else:
         types = dict(schema.special_types)
         failures = list(_define(client, schema.definitions))
     _require_columns(client, schema)
-    caveats = list(dict.fromkeys([*declarations.caveats, *map(_caveat_for, failures)]))
+    caveats = list(dict.fromkeys([*orm_schema.caveats, *map(_caveat_for, failures)]))
     if any("ICU is not supported" in caveat for caveat in caveats):
         caveats.append("the PostgreSQL server lacks ICU collations; set FENCEPOST_DATABASE to one that has them")
-    return Shortcomings(caveats, _wrong_types(client, schema, types))
+    return SchemaGaps(caveats, _wrong_types(client, schema, types))
 
 
 def _caveat_for(failure: str) -> str:

@@ -50,7 +50,7 @@ class NoInvariant(Exception):
     """Nothing simple tells the harmful run from the correct ones."""
 
 
-class Writer:
+class RegressionTestWriter:
     """Its methods return the finding with a test. Call them while the testbed of the finding is still set."""
 
     def __init__(self, copy: Copy, options: Options, results: Results) -> None:

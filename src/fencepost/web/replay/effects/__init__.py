@@ -6,14 +6,14 @@ from collections.abc import Mapping
 
 from fencepost.web.adapters.patchers import find_replacements
 from fencepost.web.replay.effects import http, mail, mocks, named, tasks
-from fencepost.web.replay.effects.reporter import Reporter
+from fencepost.web.replay.effects.reporter import EffectReporter
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import EffectKind
 
 
 def report_effects(link: Link, named_effects: Mapping[str, object]) -> None:
     """Install the hooks for the rest of this process. ``named_effects`` is the ini option ``fencepost_effects``."""
-    reporter = Reporter(link)
+    reporter = EffectReporter(link)
     replacements = find_replacements()
     functions = named.stub(reporter, named_effects)
     mocks.watch(reporter, replacements, functions)

@@ -12,7 +12,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from fencepost.program.effect_log import idempotency_key
-from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
+from fencepost.web.replay.effects.reporter import EffectReporter, on_import, replace_method
 from fencepost.web.replay.messages import EffectKind
 
 UNSAFE_METHODS = frozenset({"POST", "PUT", "PATCH", "DELETE"})
@@ -23,13 +23,13 @@ _QUERY_PATH = re.compile(r"(token|verify|validate|introspect(ion)?|search|query|
 _IN_PROCESS_TRANSPORTS = frozenset({"ASGITransport", "WSGITransport", "_TestClientTransport", "DjangoTestAdapter"})
 
 
-def watch(reporter: Reporter) -> None:
+def watch(reporter: EffectReporter) -> None:
     on_import("requests.sessions", functools.partial(_watch_requests, reporter))
     for package in ("httpx", "httpx2"):
         on_import(package, functools.partial(_watch_httpx, reporter))
 
 
-def report_request(reporter: Reporter, method: str, url: str, details: Mapping[str, Any]) -> None:
+def report_request(reporter: EffectReporter, method: str, url: str, details: Mapping[str, Any]) -> None:
     """``details`` may hold an idempotency key. They are not shown, and neither are the credentials in the URL."""
     parts = urlsplit(url)
     if method not in UNSAFE_METHODS or (method == "POST" and _QUERY_PATH.search(parts.path)):
@@ -38,7 +38,7 @@ def report_request(reporter: Reporter, method: str, url: str, details: Mapping[s
     reporter.report(EffectKind.CALL, f"{method} {parts.hostname or ''}".strip(), {"path": parts.path}, key)
 
 
-def _watch_requests(reporter: Reporter, module: Any) -> None:
+def _watch_requests(reporter: EffectReporter, module: Any) -> None:
     send = module.Session.send
 
     def watched_send(session: Any, request: Any, **options: Any) -> Any:
@@ -52,7 +52,7 @@ def _watch_requests(reporter: Reporter, module: Any) -> None:
     replace_method(module.Session, "send", watched_send)
 
 
-def _watch_httpx(reporter: Reporter, httpx: Any) -> None:
+def _watch_httpx(reporter: EffectReporter, httpx: Any) -> None:
     send, send_async = httpx.Client.send, httpx.AsyncClient.send
 
     def is_in_process(client: Any, request: Any) -> bool:
@@ -82,7 +82,7 @@ def _watch_httpx(reporter: Reporter, httpx: Any) -> None:
 
 
 @contextlib.contextmanager
-def _mocked(reporter: Reporter, request: Any) -> Iterator[None]:
+def _mocked(reporter: EffectReporter, request: Any) -> Iterator[None]:
     with reporter.in_test_double(is_effect=True):
         try:
             yield
@@ -94,7 +94,7 @@ def _mocked(reporter: Reporter, request: Any) -> Iterator[None]:
             raise
 
 
-def _report_exchange(reporter: Reporter, request: Any, body: Any, response: Any) -> None:
+def _report_exchange(reporter: EffectReporter, request: Any, body: Any, response: Any) -> None:
     if has_failed(response):
         return
     details = {"headers": dict(request.headers)}

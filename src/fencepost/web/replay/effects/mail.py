@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
+from fencepost.web.replay.effects.reporter import EffectReporter, on_import, replace_method
 from fencepost.web.replay.messages import EffectKind
 
 DATABASE_QUEUES = frozenset({"django_mail_admin", "django_yubin", "mailer", "mailqueue", "post_office"})
@@ -21,7 +21,7 @@ _HELLO = "".join(f"250-{feature}\r\n" for feature in _FEATURES) + "250 SIZE"
 _PATH = re.compile(r"[^:]*:\s*<?([^<>\s]*)")
 
 
-def stub(reporter: Reporter) -> None:
+def stub(reporter: EffectReporter) -> None:
     def send(recipients: Iterable[object]) -> None:
         reporter.report(EffectKind.MAIL, "send mail", {"to": sorted(map(str, recipients))})
 

@@ -14,7 +14,7 @@ from fencepost.web.adapters.patchers import MOCK_MODULES, Replacement
 from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
 from fencepost.web.replay.effects.mail import DATABASE_QUEUES
-from fencepost.web.replay.effects.reporter import Reporter, mock_behind
+from fencepost.web.replay.effects.reporter import EffectReporter, mock_behind
 from fencepost.web.replay.effects.tasks import celery_task
 from fencepost.web.replay.messages import EffectKind
 
@@ -66,7 +66,7 @@ class Double:
         return kind_of_effect(self.module, self.names)
 
 
-def watch(reporter: Reporter, replacements: Sequence[Replacement], named: Sequence[object]) -> None:
+def watch(reporter: EffectReporter, replacements: Sequence[Replacement], named: Sequence[object]) -> None:
     """``named`` are the functions of ``fencepost_effects``, or what the test has put in their place."""
     doubles = {}
     for replacement in replacements:
@@ -94,7 +94,7 @@ def _task_of(replacement: Replacement) -> Any:
     return None
 
 
-def _watch_mocks(reporter: Reporter, mixin: Any, doubles: Mapping[int, Double]) -> None:
+def _watch_mocks(reporter: EffectReporter, mixin: Any, doubles: Mapping[int, Double]) -> None:
     def begin_call(arguments: list[Any]) -> Double:
         mock = arguments.pop(0)
         double = _double_of(mock, doubles)
@@ -120,7 +120,7 @@ def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:
 class _Results:
     """A ``side_effect`` list has enough results for the one run of its test. Another schedule may need more."""
 
-    def __init__(self, reporter: Reporter, double: Double, results: Iterator[object]) -> None:
+    def __init__(self, reporter: EffectReporter, double: Double, results: Iterator[object]) -> None:
         self._reporter = reporter
         self._double = double
         self._results = results
@@ -138,7 +138,7 @@ class _Results:
         return self._used[0]
 
 
-def _watched(reporter: Reporter, function: Callable[..., Any], begin: Callable[[list[Any]], Double]) -> Any:
+def _watched(reporter: EffectReporter, function: Callable[..., Any], begin: Callable[[list[Any]], Double]) -> Any:
     """``begin`` identifies each call, and removes the arguments that are not the application's.
 
     The effect is reported after the call. One that raises an exception stands for an attempt that has failed.
@@ -165,7 +165,9 @@ def _watched(reporter: Reporter, function: Callable[..., Any], begin: Callable[[
     return watched_async if inspect.iscoroutinefunction(function) else watched
 
 
-def _report(reporter: Reporter, double: Double, arguments: list[Any], options: dict[str, Any], result: object) -> None:
+def _report(
+    reporter: EffectReporter, double: Double, arguments: list[Any], options: dict[str, Any], result: object
+) -> None:
     sets_missing_key = bool(options.get("nx"))  # in Redis
     if lock := lock_among(double.names) or (double.name if sets_missing_key else ""):
         reporter.report_mocked_lock(lock)

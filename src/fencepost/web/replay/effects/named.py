@@ -8,11 +8,11 @@ from types import FunctionType
 from fencepost.program.effects import effect_function, stub_effects
 from fencepost.races.values import error_text
 from fencepost.web.data.obstacles import UnsupportedStack
-from fencepost.web.replay.effects.reporter import Reporter, is_mock
+from fencepost.web.replay.effects.reporter import EffectReporter, is_mock
 from fencepost.web.replay.messages import EffectKind
 
 
-def stub(reporter: Reporter, results: Mapping[str, object]) -> list[object]:
+def stub(reporter: EffectReporter, results: Mapping[str, object]) -> list[object]:
     """``results`` has the result of each stub by its dotted path. Return the functions."""
     functions = []
     for path, result in results.items():

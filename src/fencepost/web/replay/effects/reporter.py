@@ -18,7 +18,7 @@ from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, QueuedTask
 
 
-class Reporter:
+class EffectReporter:
     def __init__(self, link: Link) -> None:
         self._link = link
         self._is_within_effect = contextvars.ContextVar("is_within_effect", default=False)

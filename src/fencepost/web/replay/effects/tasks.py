@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 
 from fencepost.web.adapters.tasks import celery, django_tasks, dramatiq, huey, rq
 from fencepost.web.data.units import Unit
-from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
+from fencepost.web.replay.effects.reporter import EffectReporter, on_import, replace_method
 from fencepost.web.replay.messages import EffectKind, QueuedTask
 
 _DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
@@ -25,7 +25,7 @@ class PendingResult:
 
     state = status = "PENDING"
 
-    def __init__(self, reporter: Reporter, name: str, task_id: str | None) -> None:
+    def __init__(self, reporter: EffectReporter, name: str, task_id: str | None) -> None:
         self.id = self.task_id = task_id or str(uuid.uuid4())
         self._reporter = reporter
         self._name = name
@@ -48,7 +48,7 @@ class PendingResult:
         self._reporter.give_up(f"needs the result of the task {self._name}, which a replay does not run")
 
 
-def stub(reporter: Reporter) -> None:
+def stub(reporter: EffectReporter) -> None:
     on_import("celery.app.task", functools.partial(_stub_celery_tasks, reporter))
     on_import("celery.app.base", functools.partial(_stub_celery_apps, reporter))
     on_import("celery.canvas", functools.partial(_stub_celery_workflows, reporter))
@@ -75,7 +75,7 @@ def _queued(name: str, load: Callable[..., Unit], *arguments: object, **options:
 
 
 def _enqueue(
-    reporter: Reporter,
+    reporter: EffectReporter,
     name: str,
     args: Iterable[object] | None = None,
     kwargs: Mapping[str, object] | None = None,
@@ -90,7 +90,7 @@ def _enqueue(
 
 
 def _enqueue_celery(
-    reporter: Reporter, name: str, task: Any, arguments: tuple[Any, ...], options: dict[str, Any]
+    reporter: EffectReporter, name: str, task: Any, arguments: tuple[Any, ...], options: dict[str, Any]
 ) -> PendingResult:
     """The request may store the id of the result, by which the task then finds its row."""
     options["task_id"] = options.get("task_id") or str(uuid.uuid4())
@@ -98,21 +98,21 @@ def _enqueue_celery(
     return _enqueue(reporter, name, *arguments, queued=queued, **options)
 
 
-def _stub_celery_tasks(reporter: Reporter, module: Any) -> None:
+def _stub_celery_tasks(reporter: EffectReporter, module: Any) -> None:
     def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, task.name, task, arguments, options)
 
     replace_method(module.Task, "apply_async", apply_async)
 
 
-def _stub_celery_apps(reporter: Reporter, module: Any) -> None:
+def _stub_celery_apps(reporter: EffectReporter, module: Any) -> None:
     def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, name, celery.registered(app, name), arguments, options)
 
     replace_method(module.Celery, "send_task", send_task)
 
 
-def _stub_celery_workflows(reporter: Reporter, canvas: Any) -> None:
+def _stub_celery_workflows(reporter: EffectReporter, canvas: Any) -> None:
     def apply_async(workflow: Any, *_: object, **__: object) -> PendingResult:
         return _enqueue(reporter, workflow.task)
 
@@ -120,7 +120,7 @@ def _stub_celery_workflows(reporter: Reporter, canvas: Any) -> None:
         replace_method(workflow, "apply_async", apply_async)
 
 
-def _stub_rq(reporter: Reporter, module: Any) -> None:
+def _stub_rq(reporter: EffectReporter, module: Any) -> None:
     def enqueue_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
         queued = _queued(job.func_name, rq.call_of, job.func_name, job.args, job.kwargs, **rq.state_of(job))
         _enqueue(reporter, job.func_name, job.args, job.kwargs, queued=None if job.instance else queued)
@@ -134,7 +134,7 @@ def _stub_rq(reporter: Reporter, module: Any) -> None:
     replace_method(module.Queue, "schedule_job", schedule_job)
 
 
-def _stub_dramatiq(reporter: Reporter, module: Any) -> None:
+def _stub_dramatiq(reporter: EffectReporter, module: Any) -> None:
     def send_with_options(actor: Any, *, delay: Any = None, **options: Any) -> Any:
         message = actor.message_with_options(**options)
         queued = _queued(actor.actor_name, dramatiq.call_of, message.asdict())
@@ -144,7 +144,7 @@ def _stub_dramatiq(reporter: Reporter, module: Any) -> None:
     replace_method(module.Actor, "send_with_options", send_with_options)
 
 
-def _stub_huey(reporter: Reporter, module: Any) -> None:
+def _stub_huey(reporter: EffectReporter, module: Any) -> None:
     def enqueue(queue: Any, task: Any) -> PendingResult:
         if not isinstance(task, module.Task):  # a group of them
             return _enqueue(reporter, type(task).__name__)
@@ -154,7 +154,7 @@ def _stub_huey(reporter: Reporter, module: Any) -> None:
     replace_method(module.Huey, "enqueue", enqueue)
 
 
-def _watch_django_tasks(reporter: Reporter, signals: Any) -> None:
+def _watch_django_tasks(reporter: EffectReporter, signals: Any) -> None:
     """Of the real backends, one writes to the database, and the others use a queue that has its own stub."""
 
     def report(sender: type, task_result: Any, **_: object) -> None:

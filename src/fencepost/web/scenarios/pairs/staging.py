@@ -24,7 +24,7 @@ OWN_LOCKS = "each takes a lock whose name may have an id of its own test"
 
 
 @dataclass(frozen=True)
-class Stage:
+class StagedPair:
     testbed: Testbed
     parts: Sequence[ActorPart]
     alone: Sequence[RequestRun]
@@ -34,7 +34,7 @@ class Stage:
 
 
 @contextlib.contextmanager
-def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -> Iterator[Stage]:
+def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -> Iterator[StagedPair]:
     """Raise ``Unstaged`` if there are no such rows."""
     complaints = []
     own_runs = []
@@ -43,11 +43,11 @@ def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -
         with usual_testbed(copy, part, declarations) as (testbed, once):
             own_runs.append(once)
             if is_one_test:
-                stage = _try(testbed, parts, host)
-                if isinstance(stage, Stage):
-                    yield stage
+                pair = _try(testbed, parts, host)
+                if isinstance(pair, StagedPair):
+                    yield pair
                     return
-                complaints.append(stage)
+                complaints.append(pair)
     for host, alignment in _alignments(own_runs):
         guest = replace(parts[1 - host], translation=alignment.translation)
         with contextlib.ExitStack() as stack:
@@ -55,11 +55,11 @@ def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -
                 testbed = stack.enter_context(testbed_with(copy, alignment.rows, declarations))
             except Mismatch:  # a constraint does not allow the added rows
                 continue
-            stage = _try(testbed, [guest, parts[1]] if host else [parts[0], guest], host)
-            if isinstance(stage, Stage):
-                yield replace(stage, is_aligned=True)
+            pair = _try(testbed, [guest, parts[1]] if host else [parts[0], guest], host)
+            if isinstance(pair, StagedPair):
+                yield replace(pair, is_aligned=True)
                 return
-            complaints.append(stage)
+            complaints.append(pair)
     raise Unstaged(next((each for each in complaints if each != NO_COMMON_ROWS), NO_COMMON_ROWS))
 
 
@@ -73,8 +73,8 @@ def _alignments(own_runs: Sequence[RequestRun]) -> Iterator[tuple[int, Alignment
                 yield attempt
 
 
-def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> Stage | str:
-    """Return a stage with these rows, or why there is none. The guest is more likely to fail, so it goes first."""
+def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> StagedPair | str:
+    """Return a pair with these rows, or why there is none. The guest is more likely to fail, so it goes first."""
     for part in (parts[1 - host], parts[host]):
         if not _works_alone(testbed, part):
             return NO_COMMON_ROWS
@@ -85,7 +85,7 @@ def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> Stage | str
     our_locks, their_locks = map(_named_locks, alone)
     if parts[1 - host].translation and our_locks and their_locks and our_locks.isdisjoint(their_locks):
         return OWN_LOCKS
-    return Stage(testbed, parts, alone, host)
+    return StagedPair(testbed, parts, alone, host)
 
 
 def _works_alone(testbed: Testbed, part: ActorPart) -> bool:
