@@ -14,7 +14,7 @@ from fencepost.base.host.sockets import LOSES_SOCKETS_IN_TRANSIT
 
 MAX_ATTACHMENTS = 64
 RECEIPT_TIMEOUT_S = 30
-"""A receiver that is silent for this long hangs, which the sender finds out when it waits for a response."""
+"""How long a sender waits for a receipt. If the receiver hangs, the sender's wait for a response finds that out."""
 
 _HEADER = struct.Struct("!Q")
 _DESCRIPTOR_TYPE = "i"

@@ -27,7 +27,7 @@ class Scenario(Enum):
 
 @dataclass(frozen=True)
 class FormerIdentity:
-    """What release 0.6 made the key of a finding from. Its accepted entries still apply."""
+    """The place and the subject that release 0.6 gave to a finding. The entries that it has accepted still apply."""
 
     location: Location | None
     """The request's first write of the subject."""
@@ -36,6 +36,8 @@ class FormerIdentity:
 
 @dataclass(frozen=True, kw_only=True)
 class Finding:
+    """A race or a crash whose outcome no correct run explains, with all that the reports say about it."""
+
     symptom: Symptom
     scenario: Scenario
     subject: str
@@ -44,16 +46,16 @@ class Finding:
     """What tells two bugs at one place apart, and is never empty: columns, tables, an invariant or the response."""
     rule: Rule
     endpoints: Sequence[str]
-    """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
+    """The endpoint of the request, and for ``Scenario.PAIR`` also that of the other one."""
     test: str
     other_test: str = ""
-    """That of the other request of a pair, if it is another one."""
+    """The test of the second request of a pair, if it is another test."""
     diagnostic: Diagnostic
-    """Its location is in the function to fix, and does not depend on the schedule."""
+    """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     schedule: Schedule
     former: FormerIdentity | None = None
     contention: str = ""
-    """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
+    """How the rows of the test were changed to make the requests compete: ``two users with t.stock set to 1``."""
     regression_test: str = ""
     """The source of a module with a test that fails until this is fixed, if there is one."""
 
@@ -63,7 +65,7 @@ class Finding:
 
     @property
     def is_exception(self) -> bool:
-        """Whether that is all of its harm."""
+        """Whether its only harm is an unhandled exception."""
         return self.rule is Rule.EXCEPTION
 
     @property

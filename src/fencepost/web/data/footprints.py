@@ -14,7 +14,7 @@ Column = tuple[str, str]
 
 @dataclass(frozen=True, kw_only=True)
 class Footprint:
-    """Sessions, logs, statistics and times of last use are left out."""
+    """The tables and columns that a request uses, without sessions, logs, statistics and times of last use."""
 
     read: frozenset[str] = frozenset()
     """The tables that it reads before its last write."""
@@ -47,7 +47,7 @@ class Footprint:
 
 
 class ConflictKind(IntEnum):
-    """In the order in which pairs are chosen. The more specific a conflict is, the more likely it is a bug."""
+    """How two footprints conflict. Pairs are chosen in this order: a specific conflict is more likely to be a bug."""
 
     LOCK_ORDER = auto()
     ROW_ORDER = auto()
@@ -65,9 +65,11 @@ class ConflictKind(IntEnum):
 
 
 class Conflict(NamedTuple):
+    """A reason to race two requests."""
+
     kind: ConflictKind
     subject: Hashable
-    """Two conflicts with the same kind and subject are likely to have the same fix."""
+    """A table, a column or a line. Conflicts with the same kind and subject are likely to have the same fix."""
 
 
 def conflicts_between(one: Footprint, other: Footprint) -> list[Conflict]:

@@ -11,7 +11,11 @@ from fencepost.web.data.results import Pair, Results, pair_of
 from fencepost.web.data.units import Intent
 
 Features = frozenset[Hashable]
-"""What a request does, or which two are paired. It is worth examining if no earlier one has done all of that."""
+"""The coverage of a job.
+
+As in a fuzzer, a *feature* is one element of coverage: a line that reads or writes a table, an endpoint with the tables
+that it writes, or a pair of endpoints. A job is worth examining if it has a feature that no earlier job had.
+"""
 
 
 def features_of_pair(*requests: RecordedUnit) -> Features:
@@ -20,11 +24,11 @@ def features_of_pair(*requests: RecordedUnit) -> Features:
 
 @dataclass(frozen=True)
 class IsWanted:
-    """Asks whether a job with these features may be needed. That spares the service most of the others."""
+    """Asks whether a job with these features may be needed, so that most redundant jobs are never submitted."""
 
     features: Features
     endpoint: str | None = None
-    """That of the request which is left out otherwise. None for a pair."""
+    """The endpoint of the request that is left out if the answer is no. None for a pair."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +47,7 @@ class Job:
 
     requests: Sequence[RecordedUnit]
     followers: Sequence[RecordedUnit] = ()
-    """See ``scenarios/followers.py``. Their channels come last."""
+    """The later requests that may show harm; see ``scenarios/followers.py``. Their channels come last."""
     features: Features
     is_of_fixture: bool = False
     is_other_payload: bool = False
@@ -84,6 +88,8 @@ class Job:
 
 
 class Goal(Enum):
+    """The state of the backlog that a process waits for."""
+
     ROOM = auto()
     """The backlog can take the jobs of another test."""
     END = auto()
@@ -100,10 +106,12 @@ class Await:
 
 @dataclass(frozen=True, kw_only=True)
 class BacklogStatus:
+    """The progress of the examination, in reply to ``Await``."""
+
     may_go_on: bool
     """Whether the goal is reached, or the time has run out."""
     stages: int
-    """How many have ended. The results are the same for as long as this is."""
+    """How many stages have ended. The results change only when this does."""
     jobs: int
     begun: int
     """How many of the jobs have had their first stage."""
@@ -112,7 +120,7 @@ class BacklogStatus:
 
 @dataclass(frozen=True)
 class TestsEnded:
-    """No more jobs will come, so the last pairs can be chosen."""
+    """Says that no more jobs will come, so that the last pairs can be chosen."""
 
 
 @dataclass(frozen=True)
@@ -126,7 +134,7 @@ class Advance:
 
     number: int
     job: Job | None = None
-    """Only for the first stage, as are the attached channels."""
+    """The job itself. Like the attached channels, it is sent only for the first stage."""
 
 
 @dataclass(frozen=True)
@@ -138,14 +146,17 @@ class Abandon:
 
 @dataclass
 class JobState:
+    """What an examiner has found out about a job so far."""
+
     results: Results = field(default_factory=Results)
-    """Those of all stages so far."""
+    """The results of all stages that have ended."""
     is_examined: bool = False
     """Whether the first stage has succeeded. If not, another job with the same features takes its place."""
     is_finished: bool = False
     footprint: Footprint | None = None
 
     def fail(self, job: Job, obstacle: NotExamined) -> None:
+        """End the job, and record the obstacle unless the run can do without this job."""
         first, *others = job.requests
         may_fail_run = isinstance(obstacle, InternalFailure | Aborted)
         # A request that is replayed only for its footprint may still take a branch that fails on PostgreSQL.

@@ -12,13 +12,13 @@ class Tolerance(Enum):
 
     ALWAYS = auto()
     IF_EXAMINED = auto()
-    """If its endpoint was examined in another scenario or with another request, or if the user has accepted it."""
+    """The endpoint was examined in another scenario or with another request, or the user has accepted the obstacle."""
     IF_ACCEPTED = auto()
     NEVER = auto()
 
 
 class NotExamined(Exception):
-    """A request cannot be examined. The message continues the sentence "This endpoint ..."."""
+    """An *obstacle*: the reason why a request cannot be examined. Its message continues "This endpoint ..."."""
 
     code = "other"
     """The name of its kind in the file of accepted findings, which is public."""

@@ -14,16 +14,16 @@ from fencepost.web.data.units import Delivery
 
 @dataclass(frozen=True, order=True)
 class Budget:
-    """These are counts, so that a run can be repeated. The serial orders are not included."""
+    """How many runs a scenario gets, apart from the serial orders. They are counts, so that a run can be repeated."""
 
     total: int = 12
     """The most schedules of one race, and the most crash points of one request."""
     systematic: int = 4
-    """Once each window has had its schedule, the search goes on only until this many have run. It seldom finds more."""
+    """The schedules after which the search stops, once each window has had its own. Further ones seldom find more."""
 
     @classmethod
     def of(cls, count: int) -> Self:
-        """Return that of ``--fencepost-budget``, or the default for 0."""
+        """Return the budget for a value of ``--fencepost-budget``, or the default for 0."""
         return cls(count, count) if count else cls()
 
     def includes(self, other: Self) -> bool:
@@ -73,7 +73,7 @@ class Declarations:
 
 @dataclass(frozen=True, kw_only=True)
 class EndpointFilter:
-    """Its patterns may have the wildcards of a shell, and may leave out the method and the operation."""
+    """The endpoints to examine. A pattern may have shell wildcards, and may leave out the method and the operation."""
 
     only: Sequence[str] = ()
     excluded: Sequence[str] = ()
@@ -89,7 +89,7 @@ class EndpointFilter:
 
 
 def _matches(endpoint: str, pattern: str) -> bool:
-    """A route may itself have brackets, so a pattern also matches literally."""
+    """Return whether a pattern names an endpoint. A route may have brackets, so a pattern also matches literally."""
     names = [endpoint, without_operation(endpoint)]
     names += [name.partition(" ")[2] for name in names]
     return any(name == pattern or fnmatchcase(name, pattern) for name in names)
@@ -97,6 +97,8 @@ def _matches(endpoint: str, pattern: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
+    """The options that the recorder, the service and the examiners need."""
+
     processes: int = 1
     """How many requests are examined at the same time."""
     budget: Budget = field(default_factory=Budget)
@@ -110,7 +112,7 @@ class Options:
     effects: Mapping[str, object] = field(default_factory=dict)
     """The functions that replays stub and count as effects: the result of each by its dotted path."""
     functions: Sequence[str] = ()
-    """The dotted paths of those that are units of work."""
+    """The dotted paths of the functions that are units of work."""
     declarations: Declarations = field(default_factory=Declarations)
 
 

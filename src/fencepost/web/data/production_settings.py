@@ -12,7 +12,7 @@ from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import OrmName
 
 DJANGO_DATABASE_SETTINGS = ("ATOMIC_REQUESTS", "AUTOCOMMIT")
-"""These belong to the default database. Any other name in upper case is a setting of Django or of Flask."""
+"""The settings of the default database. Any other name in upper case is a setting of Django or of Flask."""
 ISOLATION_LEVEL = "isolation_level"
 ISOLATION_LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
 
@@ -44,7 +44,7 @@ def is_secret(name: str, value: object) -> bool:
 
 
 def add_secret_settings(settings: Mapping[str, object]) -> None:
-    """Keep their values out of all output of this process. A request may store one, or pass it on."""
+    """Keep the values of secret settings out of all output of this process. A request may store one, or pass it on."""
     for name, value in settings.items():
         for leaf in leaves_of(value):
             if _SECRET_NAME.search(name + leaf.path.upper()) and not _NUMBER_OR_CONSTANT.fullmatch(leaf.text):

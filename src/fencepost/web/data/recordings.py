@@ -13,12 +13,12 @@ from fencepost.web.data.units import Delivery, Intent, UnitKind
 CLIENT_PACKAGES = ("redis", "valkey")
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
-"""Almost any request may write these, and the last one to do so wins by design."""
+"""The tables of Django's sessions. Almost any request may write them, and the last one wins by design."""
 
 _ENDPOINT_WITH_OPERATION = re.compile(r"(\S+ /.*) \([^()]+\)")
 
 WITH_ERRORS = " with errors"
-"""Follows the status in the outline of a response whose body reports errors."""
+"""What follows the status in the outline of a response whose body reports errors."""
 
 Value = str | bytes | int | float | None
 
@@ -29,7 +29,7 @@ class RedisKey(NamedTuple):
 
 
 InitialKeys = Mapping[RedisKey, Sequence[Sequence[object]]]
-"""Each with the commands that create it."""
+"""The keys that a request has found in Redis, each with the commands that create it on any server."""
 
 
 def commands_for(client: Any, name: bytes) -> list[list[object]]:
@@ -76,7 +76,7 @@ class Snapshot:
     tables: Mapping[str, TableRows]
     schema: Schema = field(default_factory=PostgresSchema)
     isolation: Isolation = Isolation.READ_COMMITTED
-    """That of a transaction which does not ask for another."""
+    """The level of a transaction that does not ask for another."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -90,18 +90,18 @@ class RecordedUnit:
     ordinal: int = 1
     """Its number among the requests of that test to the same endpoint."""
     ordinal_at_route: int = 1
-    """The same, whatever their operations are."""
+    """Its number among the requests of that test to the same route, whatever their operations are."""
     intent: Intent = Intent.WRITE
     delivery: Delivery = field(default_factory=Delivery)
     code: str
-    """That of its outcome in the test."""
+    """The code of its outcome in the test, such as an HTTP status."""
     orm: OrmName
     snapshot: Snapshot
     written_tables: frozenset[str] = frozenset()
-    """Those of the snapshot that its statements name, apart from sessions."""
+    """The tables of the snapshot that its statements write, apart from sessions."""
     redis_keys: InitialKeys = field(default_factory=dict)
-    """Those that it has used on a real server. A checkpoint has the keys of fakeredis in its own memory."""
+    """The keys that it has used on a real server. A checkpoint has those of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
-    """The names of those that apply to its test."""
+    """The names of the invariants that apply to its test."""
     is_partner: bool = False
     """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""

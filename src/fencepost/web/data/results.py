@@ -19,7 +19,7 @@ class Exploration:
     """The number of schedules, or of crashes."""
     is_complete: bool = True
     preemption_bound: int | None = None
-    """If it is not complete: all schedules with up to this many preemptions were explored."""
+    """The number of preemptions up to which all schedules were explored, if the search is not complete."""
     covers_windows: bool = False
     """Whether a switch was tried between each read and the write that follows it."""
     has_polled: bool = False
@@ -45,7 +45,7 @@ class Skip(NamedTuple):
 
 @dataclass
 class EndpointResult:
-    """An endpoint that has written to the database, or whose method suggests that it does."""
+    """What was examined of an endpoint that has written to the database, or whose method suggests that it does."""
 
     writing_requests: int = 0
     examined_requests: int = 0
@@ -62,7 +62,7 @@ class EndpointResult:
 
     @property
     def is_examined(self) -> bool:
-        """It may be only partly, if it has obstacles."""
+        """Whether any scenario has run. If there are obstacles, the endpoint is only partly examined."""
         return bool(self.examined_requests or self.explorations)
 
     def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
@@ -92,13 +92,13 @@ class Edits:
     """What ``--fencepost-changed`` has seen."""
 
     functions: set[str] = field(default_factory=set)
-    """Those that differ from the revision, as ``file::function``."""
+    """The functions that differ from the revision, as ``file::function``."""
     reached: set[str] = field(default_factory=set)
-    """Those of them that a test with a writing request has run."""
+    """The changed functions that a test with a writing request has run."""
     unaffected: set[str] = field(default_factory=set)
     """The endpoints with a writing request whose test cannot reach any."""
     reasons_for_all: set[str] = field(default_factory=set)
-    """If there are any, requests were examined whatever they ran."""
+    """Why requests were examined whatever code they ran, if they were."""
 
     def add(self, other: "Edits") -> None:
         self.functions |= other.functions
@@ -121,9 +121,9 @@ class Pairs:
 
     raced: set[Pair] = field(default_factory=set)
     unstaged: dict[Pair, str] = field(default_factory=dict)
-    """Each with the reason. None of them has been raced in a later attempt."""
+    """The pairs that could not be raced in any attempt, each with the reason."""
     left_out: set[Pair] = field(default_factory=set)
-    """For the budget, or because too many requests came between the two."""
+    """The pairs that exceeded the budget, or had too many other requests between them."""
 
     def add(self, other: "Pairs") -> None:
         self.raced |= other.raced
@@ -133,12 +133,12 @@ class Pairs:
 
 @dataclass
 class Results:
-    """Those of one process, of one test, or of the whole run."""
+    """The findings and the coverage of one process, of one test, or of the whole run."""
 
     requests: int = 0
     endpoints: dict[str, EndpointResult] = field(default_factory=dict)
     findings: list[Finding] = field(default_factory=list)
-    """Several may have the same cause."""
+    """All findings. Several may have the same cause."""
     caveats: set[str] = field(default_factory=set)
     """Sentences about the run as a whole, such as how the copy may differ from the production database."""
     unfinished: int = 0
@@ -154,7 +154,7 @@ class Results:
     pairs: Pairs = field(default_factory=Pairs)
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
-    """Those that fail for some request even without a race or a crash, each with an example."""
+    """The invariants that fail for some request even without a race or a crash, each with an example."""
 
     @property
     def is_complete(self) -> bool:

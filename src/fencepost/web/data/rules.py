@@ -8,7 +8,7 @@ from enum import Enum, IntEnum, auto
 
 
 class Rank(IntEnum):
-    """From the worst to the least."""
+    """What becomes of an outcome, from the most severe to the least."""
 
     ERROR = auto()
     """It is shown, and fails the run."""
@@ -19,7 +19,10 @@ class Rank(IntEnum):
 
 
 class Rule(Enum):
-    """A rule that guesses from the name of a table or a column must not dismiss: the guess may be wrong."""
+    """The reason for the rank of an outcome.
+
+    A rule that guesses from the name of a table or a column must not dismiss: the guess may be wrong.
+    """
 
     HARM = Rank.ERROR, "the symptom does lasting harm, and no other rule applies"
     CHECKED_DUPLICATE = (

@@ -33,10 +33,10 @@ def table_keys(tables: Iterable[TableName]) -> dict[TableName, str]:
 
 
 class Definition(NamedTuple):
-    """Creates one object in the copy, unless that has it already."""
+    """The statements that create one object in the copy, unless that has it already."""
 
     subject: str
-    """Such as ``the trigger audit on orders``."""
+    """A description, such as ``the trigger audit on orders``."""
     statements: tuple[str, ...] = ()
     """Alternatives, the best first. There is none if the object cannot be expressed in PostgreSQL."""
 
@@ -47,7 +47,7 @@ class PostgresSchema:
     search_path: str = "public"
     definitions: Sequence[Definition] = ()
     special_types: Mapping[tuple[TableName, str], str] = field(default_factory=dict)
-    """By table and column, the types that are not built into PostgreSQL."""
+    """The types that are not built into PostgreSQL, by table and column."""
 
 
 class SqliteColumn(NamedTuple):
@@ -56,14 +56,14 @@ class SqliteColumn(NamedTuple):
     is_required: bool
     default: str | None
     place_in_key: int
-    """Counted from 1. It is 0 for a column that is not a part of the primary key."""
+    """Its position in the primary key, from 1, or 0 if it is no part of that."""
 
 
 class SqliteForeignKey(NamedTuple):
     columns: tuple[str, ...]
     parent: str
     parent_columns: tuple[str, ...]
-    """Empty for the primary key."""
+    """The columns that it refers to. Empty for the primary key."""
     on_update: str
     on_delete: str
 
@@ -112,4 +112,4 @@ class OrmSchema:
     prerequisites: list[Definition] = field(default_factory=list)
     """Types and sequences."""
     constraints: dict[str, Definition] = field(default_factory=dict)
-    """Those that are different in PostgreSQL, or exist only there, by their names."""
+    """The constraints that are different in PostgreSQL, or exist only there, by their names."""

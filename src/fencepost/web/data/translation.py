@@ -16,10 +16,10 @@ from typing import Any
 from uuid import UUID
 
 Translation = Mapping[str, Mapping[str, str]]
-"""For each ``table.column``, each value of the test's user and that of the twin, as PostgreSQL prints them."""
+"""A map from the values of the test's user to those of the twin, by ``table.column``, as PostgreSQL prints them."""
 
 ParameterColumns = Mapping[int | str, Sequence[str]]
-"""For the position or the name of a parameter, the ``table.column`` that it may belong to."""
+"""The columns that each parameter of a statement may belong to, by its position or its name."""
 
 
 class Swap(dict[str, Mapping[str, str]]):
@@ -44,6 +44,8 @@ def _as_permutation(values: Mapping[str, str]) -> dict[str, str]:
 
 
 class Translator:
+    """Applies a ``Translation`` to the parameters of statements, and a ``Swap`` also to their results."""
+
     def __init__(self, translation: Translation, describe: Callable[[str], ParameterColumns]) -> None:
         self._translation = translation
         self._describe = describe

@@ -16,7 +16,7 @@ from fencepost.program.call_sites import CallStack
 
 
 class UnitKind(StrEnum):
-    """Except for a request, the value is the first word of the name of a unit."""
+    """The sort of a unit of work. Except for a request, the value is the first word of the name of a unit."""
 
     REQUEST = "request"
     TASK = "task"
@@ -25,7 +25,7 @@ class UnitKind(StrEnum):
 
     @property
     def noun(self) -> str:
-        """For one execution."""
+        """The word for one execution of such a unit."""
         return "request" if self is UnitKind.REQUEST else "run"
 
     @property
@@ -35,6 +35,8 @@ class UnitKind(StrEnum):
 
 
 class Intent(Enum):
+    """What a unit is meant to do, as its HTTP method or its operation says."""
+
     READ = auto()
     """Any client may repeat it, and what it writes is mostly a cache or a statistic."""
     WRITE = auto()
@@ -42,11 +44,13 @@ class Intent(Enum):
 
 
 class Ending(Enum):
+    """Whether a unit has done its work."""
+
     ACCEPTED = auto()
     REFUSED = auto()
     """The application has said no."""
     FAILED = auto()
-    """It has not said anything on purpose."""
+    """The application has raised an exception, or has answered with a server error."""
 
 
 class Reason(Enum):
@@ -61,27 +65,29 @@ class Reason(Enum):
 
 @dataclass(frozen=True)
 class Outcome:
+    """How one execution of a unit has ended, and what its caller has got."""
+
     ending: Ending
     code: str
-    """A replay must have that of its test. It is only ever compared and shown."""
+    """An HTTP status or a word such as "returns". A replay must have the code of its test."""
     detail: str = ""
-    """Follows the code, as the target of a redirect does."""
+    """What follows the code, such as the target of a redirect."""
     verb: str = ""
-    """Precedes the code in a sentence."""
+    """What precedes the code in a sentence."""
     reason: Reason | None = None
     is_redirect: bool = False
     body: str = field(default="", repr=False)
     """What the caller gets, if that is text."""
     is_json: bool = False
     query: str = field(default="", repr=False)
-    """That of a redirect."""
+    """The query string of a redirect."""
     error: str = ""
     """The exception that the application did not handle, if any."""
     error_stack: CallStack = ()
 
     @property
     def outline(self) -> str:
-        """What tells an accepted unit from a refused one, unless only the body does."""
+        """The code and its detail. They tell an accepted unit from a refused one, unless only the body does."""
         return self.code + self.detail
 
     @property
@@ -134,13 +140,13 @@ class Broker(Protocol):
     """Holds the messages of one task outside of the process that runs it."""
 
     def take(self) -> Sequence[Message]:
-        """Return those that a crash has left, if any."""
+        """Return the messages that a crash has left, if any."""
 
     def keep(self, messages: Sequence[Message]) -> None:
-        """Take note of those that remain if this process dies."""
+        """Store the messages that remain if this process dies."""
 
     def wait_for_retry(self, messages: Sequence[Message], *, is_delayed: bool) -> None:
-        """Take note of those that an attempt has left, and return when the first one is due."""
+        """Store the messages that an attempt has left, and return when the first one is due."""
 
 
 @dataclass(frozen=True)
@@ -149,33 +155,33 @@ class Production:
 
     settings: Mapping[str, object]
     commit_injected: Callable[[], Awaitable[None]]
-    """For a framework whose tests replace the dependency that commits."""
+    """Commits a session that the test has injected in place of the dependency that would commit."""
     broker: Broker | None = None
 
 
 class Unit(Protocol):
-    """One that the application is about to run. Its name, intent and outcome are known once it has."""
+    """A unit of work that the application is about to run. Its name, intent and outcome are known once it has."""
 
     @property
     def kind(self) -> UnitKind: ...
 
     @property
     def endpoint(self) -> str:
-        """Such as ``POST /orders/<id>/pay``, ``POST /graphql (pay)`` or ``task shop.tasks.charge``."""
+        """Its name, such as ``POST /orders/<id>/pay``, ``POST /graphql (pay)`` or ``task shop.tasks.charge``."""
 
     @property
     def intent(self) -> Intent: ...
 
     @property
     def is_expected_to_write(self) -> bool:
-        """Whether to tell the user if it does not."""
+        """Whether to tell the user if it does not write."""
 
     @property
     def delivery(self) -> Delivery: ...
 
     @property
     def outcome(self) -> Outcome | None:
-        """That of the test, without a body. None if an exception has reached the test."""
+        """Its outcome in the test, without a body. None if an exception has reached the test."""
 
     def replay(self, production: Production) -> Outcome:
         """Run it. This is called in a fork that was made before the application saw it."""
@@ -188,4 +194,4 @@ class Unit(Protocol):
 
 
 Record = Callable[[Unit], AbstractContextManager[None]]
-"""An adapter lets the application run each unit within this context."""
+"""Returns the context in which an adapter lets the application run a unit, so that it is recorded."""

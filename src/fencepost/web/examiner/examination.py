@@ -43,11 +43,11 @@ FIRST_SCHEDULES = 3
 
 
 class Examination:
-    """Adds to ``results`` as it goes, so that they keep what was found before an obstacle."""
+    """The scenarios of one job. It adds to ``results`` as it goes, so that an obstacle loses no finding."""
 
     def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
         self.footprint: Footprint | None = None
-        """That of the request, once its first stage has ended."""
+        """The footprint of the request, once its first stage has ended."""
         self._copy = copy
         self._options = options
         self._results = results
@@ -55,7 +55,7 @@ class Examination:
         self._tests = RegressionTestWriter(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
-        """Yield between the stages."""
+        """Take a request through all scenarios, and yield between the stages."""
         part = ActorPart(replayer)
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
@@ -97,7 +97,7 @@ class Examination:
             return footprint_of(once)
 
     def examine_pair(self, first: Replayer, second: Replayer) -> None:
-        """Raise ``Unstaged`` if they cannot be raced."""
+        """Race two different requests. Raise ``Unstaged`` if they cannot be raced."""
         declarations = self._options.declarations
         delivery = declarations.delivery_of(first.recording)
         if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:

@@ -30,12 +30,14 @@ from fencepost.web.scenarios.followers import Followers
 
 @dataclass(frozen=True)
 class Examiner:
+    """Keeps the jobs that it has begun, and advances whichever one the service names."""
+
     server: Server
     directory: Path
     options: Options
 
     def serve(self, channel: Channel) -> None:
-        """Raise ``EOFError`` when the channel is closed."""
+        """Answer the messages of the service. Raise ``EOFError`` when the channel is closed."""
         add_secret(self.server.url.password)
         add_secret_settings(self.options.settings)
         jobs: dict[int, Generator[JobState]] = {}
@@ -52,7 +54,7 @@ class Examiner:
                 channel.send(state)
 
     def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> Generator[JobState]:
-        """Yield after each stage. Closing this ends the checkpoints."""
+        """Examine a job, and yield its state after each stage. Closing the generator ends the checkpoints."""
         state = JobState()
         replayers = [Replayer(*each) for each in zip([*job.requests, *job.followers], checkpoints, strict=True)]
         with contextlib.ExitStack() as resources:
@@ -107,7 +109,7 @@ class Examiner:
 
 
 def _conceal_secrets(results: Results, job: Job) -> None:
-    """An obstacle may quote an error, and that a row."""
+    """Remove secrets from the obstacles. An obstacle may quote an error, and that a row."""
     snapshots = [recording.snapshot for recording in job.requests]
     secrets = Secrets((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
     for endpoint in results.endpoints.values():
@@ -118,7 +120,10 @@ def _conceal_secrets(results: Results, job: Job) -> None:
 
 
 def _blame_server(results: Results, outage: str) -> None:
-    """Without a server, each request fails for what looks like a reason of its own, and the run might pass."""
+    """Replace the obstacles by a failure of the run.
+
+    Without a server, each request fails for what looks like a reason of its own, and the run might pass.
+    """
     results.failures.append(f"cannot reach the PostgreSQL server on which requests are replayed ({outage})")
     for endpoint in results.endpoints.values():
         if endpoint.obstacles:

@@ -43,7 +43,7 @@ CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
 """Marks a step that has set a cache entry or a Redis key which never expires, as a lock without a timeout is."""
 MAX_POLLS = 200
-"""A replay that sleeps this often while it waits for a lock in a cache or in Redis is ended, as a gateway would do.
+"""How often a replay may sleep while it waits for a lock in a cache or in Redis. Then it is ended, as by a gateway.
 
 The scheduler lets it get this far only if no other replay can release the lock. For redis-py's lock, it is 20 s.
 """
@@ -56,7 +56,7 @@ _Question = Executing | Effect | CacheAccess | CacheChange | MockedLock | RedisP
 
 @dataclass(frozen=True)
 class ActorPart:
-    """What one actor does."""
+    """The part that one actor plays in a run: which request it makes, as which user, and where it crashes."""
 
     replayer: Replayer
     crashes_after: int | None = None
@@ -64,11 +64,11 @@ class ActorPart:
     delay_s: float = 0
     """How much later than in the test it happens."""
     translation: Translation = field(default_factory=dict, hash=False)
-    """Unless it is empty, the request is that of a twin of the test's user."""
+    """The values that make this the request of a twin of the test's user. Empty for that user."""
     checks_invariants: bool = False
-    """Whether it does that in place of the request."""
+    """Whether it calls the user's invariants in place of the request."""
     task: QueuedTask | None = None
-    """If set, this actor is the worker that runs this task, which the request has enqueued."""
+    """A task that the request has enqueued, which this actor runs in place of the request."""
 
 
 @dataclass(frozen=True)
@@ -78,12 +78,12 @@ class ActorResult:
     outline: str
     effect_names: tuple[str, ...]
     effects: tuple[Effect, ...] = field(compare=False)
-    """Without the logins."""
+    """Its mails, tasks and outgoing calls."""
     logins: int = field(compare=False)
     response: Outcome | None = field(compare=False)
-    """None after a crash."""
+    """Its outcome, or None after a crash."""
     violations: Violations = field(default_factory=dict, compare=False, repr=False)
-    """Only for a check of the invariants."""
+    """The broken invariants, if this actor has checked them."""
     mocked_locks: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
 
     @property
@@ -100,7 +100,7 @@ class SharedState:
     """The entries that have changed."""
     redis: SharedKeys = field(default_factory=SharedKeys)
     tasks: dict[str, bytes] = field(default_factory=dict)
-    """The first one of each name that has been enqueued."""
+    """The message of the first task of each name that has been enqueued."""
     undelivered: dict[Replayer, Sequence[Message]] = field(default_factory=dict)
     """What each task that has crashed has left in its queue."""
     begun: int = 0
@@ -177,7 +177,7 @@ class Relay:
                 channel.send(self._reply_to(message))
 
     def _reply_to(self, message: _Question | Taking | Keeping | Retrying) -> object:
-        """``Taking`` and ``Keeping`` are only bookkeeping, so they are no place for a fault."""
+        """Return the reply to a message, or a fault. ``Taking`` and ``Keeping`` are bookkeeping, and get no fault."""
         match message:
             case Taking():
                 return self._shared.undelivered.pop(self._part.replayer, ())
@@ -194,7 +194,10 @@ class Relay:
         return self._fault(message) or self._handle(message)
 
     def _take_task(self) -> bytes | None:
-        """Its arguments may be random, so take those of this execution if the request has got that far."""
+        """Return the message of the task that this actor runs, if any.
+
+        Its arguments may be random, so take those of this execution if the request has got that far.
+        """
         task = self._part.task
         if task is None:
             return None
@@ -271,7 +274,10 @@ class Relay:
             self._actor.respond(Response(details=details))
 
     def _wait_for_retry(self, retrying: Retrying) -> None:
-        """A delay outlasts the other replay. Otherwise a task could use up its retries while that one is paused."""
+        """Wait until the retry of a task is due.
+
+        A delay outlasts the other replay. Otherwise a task could use up its retries while that one is paused.
+        """
         self._undelivered = retrying.messages
         if not retrying.is_delayed:
             return
@@ -284,7 +290,7 @@ class Relay:
             self._actor.respond(Response())
 
     def _note_poll(self, *, is_poll: bool) -> bool:
-        """A sleep is a poll if it follows a vain attempt at a lock. The replay is told whether it is one."""
+        """Count a sleep that follows a failed attempt at a lock, and return whether this is such a poll."""
         if is_poll:
             self._polls += 1
         return is_poll
@@ -319,7 +325,10 @@ class Relay:
             self._actor.mark(CACHED_FOR_GOOD)
 
     def _expire_cache_entries(self) -> None:
-        """A lock with a timeout outlasts its holder only for a while, so let the retry come after that."""
+        """Delete the entries with a timeout that this replay has set.
+
+        A lock with a timeout outlasts its holder only for a while, so let the retry come after that.
+        """
         for key in self._cache_keys:
             if self._shared.cache[key].expires_at is not None:
                 self._shared.cache[key] = CacheEntry(None)

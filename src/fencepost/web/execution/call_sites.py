@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
 
 _MODEL_METHODS = ("save", "delete")
-"""Those through which Django writes each instance."""
+"""The methods through which Django writes each instance."""
 
 
 def without_overrides(stack: CallStack) -> CallStack:
@@ -33,6 +33,7 @@ def hands_on(site: CallSite) -> bool:
 
 
 def is_model_override(site: CallSite) -> bool:
+    """Return whether a line is where an override of a model's ``save`` or ``delete`` calls the inherited method."""
     name = name_of(site)
     if name not in _MODEL_METHODS:
         return False

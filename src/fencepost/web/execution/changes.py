@@ -39,7 +39,7 @@ class Change:
     column: str = ""
     before: str = ""
     after: str = ""
-    """For a new row, all of its values."""
+    """The new value of a cell, or all values of a new row."""
     is_reference: bool = field(default=False, compare=False)
     """Whether the column is part of a foreign key."""
 
@@ -65,7 +65,7 @@ Changes = Counter[Change]
 
 
 def changes_of(state: State, catalog: Catalog) -> Changes:
-    """A time counts only by whether it is set."""
+    """Return the changes that lead to a state. A time counts only by whether it is set."""
     changes: Changes = Counter()
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
         added = [cells_of(row) for row in state.added.elements() if row.table == name]
@@ -91,7 +91,7 @@ def distance(one: Changes, other: Changes) -> int:
 
 
 def assigned_columns(sql: str) -> set[str]:
-    """Return the names of those to which an UPDATE or an upsert assigns."""
+    """Return the names of the columns to which an UPDATE or an upsert assigns."""
     return {name for clause in _SET_CLAUSE.findall(_STRING.sub("''", sql)) for name in _ASSIGNED.findall(clause)}
 
 
@@ -100,7 +100,7 @@ def is_random(text: str) -> bool:
 
 
 def name_of_row(cells: Mapping[str, str], key: Iterable[str]) -> str:
-    """Return it as in ``Change.row``."""
+    """Return the key of a row as text, as in ``Change.row``."""
     return _describe((column, cells.get(column, "")) for column in key)
 
 

@@ -40,7 +40,10 @@ def is_statistic(change: Change) -> bool:
 
 
 def is_time_of_last_use(change: Change) -> bool:
-    """Any other time may be a flag, as ``accepted_at`` is."""
+    """Return whether a change sets a time that is named like ``last_seen``.
+
+    Any other time may be a flag, as ``accepted_at`` is.
+    """
     return change.is_timestamp and bool(_LAST_USE.search(change.column))
 
 

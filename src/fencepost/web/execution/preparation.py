@@ -60,7 +60,7 @@ def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> It
 
 
 def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
-    """A replay that misses its purpose would pass every scenario, so it must do what it did in the test."""
+    """Return an obstacle unless a replay does what its request did in the test. It would pass every scenario."""
     response = alone.results[0].response
     code = part.replayer.recording.code
     if response is not None and response.error:
@@ -96,7 +96,10 @@ def omission_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
 
 
 def wrong_types_of(alone: RequestRun, copy: Copy) -> WrongTypes | None:
-    """A column that has become text compares and sorts differently, which can both hide a bug and feign one."""
+    """Return an obstacle if a request may use a column whose type the copy lacks.
+
+    A column that has become text compares and sorts differently, which can both hide a bug and feign one.
+    """
     effects = [statement.effects for statement in alone.statements]
     for table, column in sorted(copy.wrong_types.items()):
         if any(each.is_opaque or table in each.tables for each in effects):
@@ -105,7 +108,10 @@ def wrong_types_of(alone: RequestRun, copy: Copy) -> WrongTypes | None:
 
 
 def _written_tables(run: RequestRun) -> set[str]:
-    """A statement may change no row, and a row may be changed by a statement that cannot be analyzed."""
+    """Return the tables that a run writes or changes.
+
+    A statement may change no row, and a row may be changed by a statement that cannot be analyzed.
+    """
     named = {table for statement in run.statements for table in statement.effects.written_tables}
     return named | set(run.observation.changed_tables)
 
@@ -165,7 +171,10 @@ def _is_looked_up_first(once: RequestRun, table: str) -> bool:
 
 
 def _refers_to_others(table: Table, row: Row) -> bool:
-    """A row that belongs to a user, like a cart, is created anew for each of them."""
+    """Return whether a row has a parent.
+
+    A row that belongs to a user, like a cart, is created anew for each of them.
+    """
     values = dict(zip(table.stored_columns, row, strict=True))
     return any(values.get(column) is not None for key in table.foreign_keys for column in key.columns)
 

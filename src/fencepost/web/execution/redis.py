@@ -52,7 +52,7 @@ class RedisMissing(NotExamined):
 
 
 class ReplayRedis:
-    """Only one execution may use it at a time."""
+    """The Redis server on which the replays of this process run. Only one execution may use it at a time."""
 
     def __init__(self, resources: Resources) -> None:
         with scratch_directory() as directory:
@@ -74,14 +74,14 @@ class ReplayRedis:
             return connection.duplicate_socket()
 
     def with_own_credentials(self, command: RedisCommand) -> RedisCommand:
-        """The application's password is for another server."""
+        """Return a command with the credentials of this server. The application's password is for another server."""
         name = command[0].upper()
         if name == b"AUTH":
             return [name, _USER.encode(), self.url.password.encode()]
         return command[:2] if name == b"HELLO" else command
 
     def reset(self) -> None:
-        """A script that stayed would spare the next execution the steps that load it."""
+        """Delete all keys and scripts. A script that stayed would spare the next execution the steps that load it."""
         self._admin.pipeline(["FLUSHALL"], ["SCRIPT", "FLUSH"], ["FUNCTION", "FLUSH"])
 
     def keys(self) -> dict[RedisKey, Key]:
@@ -108,7 +108,7 @@ def replay_redis() -> ReplayRedis:
     ours, theirs = Channel.pair()
 
     def keep() -> None:
-        """The server would end with the thread that starts it, such as that of an actor."""
+        """Start the server, and never return. It would end with the thread that starts it, such as an actor's."""
         with closing(theirs):
             try:
                 started.set_result(ReplayRedis(resources))
@@ -131,15 +131,17 @@ class SharedKeys:
     """What is known about the keys during one execution."""
 
     is_in_use: bool = False
-    """Until it is, the server has the keys of an earlier execution."""
+    """Whether this execution has used the server. Until then, it has the keys of an earlier one."""
     current: dict[RedisKey, Key] = field(default_factory=dict)
     initial: InitialKeys = field(default_factory=dict)
-    """Those of the request that has taken the last step."""
+    """The initial keys of the request that has taken the last step."""
     changed: set[RedisKey] = field(default_factory=set)
 
 
 @dataclass(frozen=True)
 class RedisResult:
+    """The responses to one packet, and what it has done to the keys."""
+
     responses: bytes
     has_changed: bool
     has_written_for_good: bool
@@ -147,7 +149,7 @@ class RedisResult:
 
 
 class RedisRelay:
-    """Serves one replay. Call ``close`` last."""
+    """Executes the Redis commands of one replay. Call ``close`` last."""
 
     def __init__(self, actor: Actor, shared: SharedKeys, initial: InitialKeys) -> None:
         self._actor = actor
@@ -183,12 +185,12 @@ class RedisRelay:
         return RedisResult(responses, has_changed=bool(changed), has_written_for_good=is_for_good)
 
     def expire_keys(self) -> None:
-        """Delete those that this replay has changed, and that have a timeout."""
+        """Delete the keys with a timeout that this replay has changed."""
         current = self._shared.current
         self._delete([key for key in self._changed if key in current and current[key].expires_at_ms != NEVER])
 
     def _load_initial_keys(self) -> None:
-        """Two different requests of a test may have found different keys."""
+        """Load the keys that this request has found. Two different requests of a test may have found different keys."""
         shared = self._shared
         unchanged = (shared.initial.keys() | self._initial.keys()) - shared.changed
         differing = [key for key in unchanged if shared.initial.get(key) != self._initial.get(key)]
@@ -198,7 +200,10 @@ class RedisRelay:
             shared.current = replay_redis().keys()
 
     def _note_changes(self, commands: list[RedisCommand]) -> set[RedisKey]:
-        """Comparing all keys also covers a script. There are few, since the server has only those of one test."""
+        """Return the keys that these commands have changed, and remember them.
+
+        Comparing all keys also covers a script. There are few, since the server has only those of one test.
+        """
         shared = self._shared
         before = shared.current
         shared.current = replay_redis().keys()
@@ -242,7 +247,7 @@ def _receive(connection: socket.socket, commands: list[RedisCommand]) -> bytes:
 
 
 class _NoClock:
-    """No key expires, so the time of the server does not matter."""
+    """A server clock that does nothing. No key expires, so the time does not matter."""
 
     def sync(self) -> None:
         pass
@@ -252,6 +257,8 @@ class _NoClock:
 
 
 class _ReplayBackend(RedisBackend):
+    """The scheduler's backend for Redis, which treats keys as locks and hides their values."""
+
     def describe(self, commands: list[RedisCommand]) -> str:
         """Leave out the values. They may be pickles, tokens or sessions."""
         texts = []
@@ -261,7 +268,10 @@ class _ReplayBackend(RedisBackend):
         return f"Redis {'; '.join(texts)}"
 
     def touch(self, actor: Actor, accesses: Iterable[Access]) -> None:
-        """Even a script cannot reach the database. In the space of data, the executor would read all tables."""
+        """Record the accesses in the space of locks.
+
+        Even a script cannot reach the database. In the space of data, the executor would read all tables.
+        """
         for access in accesses:
             where = access.region.where if access.region.name == KEY else frozenset()
             actor.touch([Access(Space.LOCK, Region(REDIS_REGION, where), access.writes)])

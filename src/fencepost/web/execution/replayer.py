@@ -27,7 +27,7 @@ SILENCE_TIMEOUT_S = 120.0
 
 
 class Replayer:
-    """Can make one recorded request any number of times. ``close`` ends the checkpoint and its forks."""
+    """A handle to a checkpoint, which makes its request any number of times. ``close`` ends it and its forks."""
 
     def __init__(self, recording: RecordedUnit, channel: Channel) -> None:
         self.recording = recording
@@ -45,12 +45,15 @@ class Replayer:
         self._channel.close()
 
     def end_replays(self) -> None:
-        """Kill those that are still running. Any thread may call this."""
+        """Kill the replays that are still running. Any thread may call this."""
         for lifeline in list(self._replay_lifelines):
             lifeline.close()
 
     def create_tables(self, setup: ReplaySetup) -> OrmSchema:
-        """A migration that writes a file, hangs or exits ends its fork, so the ORM gets a second one to do without."""
+        """Let the ORM create its tables.
+
+        A migration that writes a file, hangs or exits ends its fork, so the ORM gets a second one to do without.
+        """
         snapshot = self.recording.snapshot
         try:
             return self._create_tables(CreateTables(setup, snapshot))
@@ -110,7 +113,7 @@ class Replayer:
 
 
 def _receive_in_time(channel: Channel) -> Any:
-    """A replay needs no such timeout, since the scheduler has its own."""
+    """Like ``receive``, with a timeout. A replay needs no such timeout, since the scheduler has its own."""
     if not channel.is_ready(SILENCE_TIMEOUT_S):
         raise Aborted("hangs in a fork of the test process, perhaps on a lock that another thread was holding")
     return receive(channel)
@@ -136,6 +139,8 @@ def _send(channel: Channel, message: object, attachments: Sequence[Channel] = ()
 
 @dataclass(frozen=True)
 class Workspace:
+    """Connects checkpoints with the copies, for an examiner and for a regression test alike."""
+
     copies: Copies
     scratch: str
     """The only directory that replays may write."""

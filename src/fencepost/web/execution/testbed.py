@@ -33,7 +33,10 @@ from fencepost.web.replay.messages import Effect
 
 
 class Testbed:
-    """All runs on it begin with the same rows, so what it learns about volatile values holds for all of them."""
+    """A copy of the database with one set of rows, and the runs that were made on it.
+
+    All runs on it begin with the same rows, so what it learns about volatile values holds for all of them.
+    """
 
     def __init__(self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations) -> None:
         self.seed = seed
@@ -43,7 +46,7 @@ class Testbed:
         self.normalizer = Normalizer(seed)
         self.effect_rules = EffectRules()
         self.contended: frozenset[str] = frozenset()
-        """If its rows were arranged so that two requests compete: the tables for which they do."""
+        """The tables for which two requests compete, if the rows were arranged for that."""
         self.obstacles: list[Exception] = []
         """What has cut an exploration short, and is still to be reported."""
         self.dismissals: Counter[Rule] = Counter()
@@ -58,7 +61,7 @@ class Testbed:
     def executor(
         self, parts: Sequence[ActorPart], invariant: Invariant | None = None, independence: Independence | None = None
     ) -> Iterator[Executor]:
-        """Its methods raise ``NotExamined`` if a replay gives up."""
+        """Yield an executor for these actors. Its methods raise ``NotExamined`` if a replay gives up."""
         executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence())
         try:
             yield executor
@@ -78,7 +81,7 @@ class Testbed:
 
     @contextlib.contextmanager
     def ignoring_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
-        """For runs that could only have added to what is known."""
+        """Suppress an obstacle, for runs that could only have added to what is known."""
         try:
             yield
         except (NotExamined, Inconclusive):
@@ -91,7 +94,7 @@ class Testbed:
         self.seed.restore(self.seed.contents)
 
     def excuse_invariants(self, part: ActorPart, correct: Sequence["RequestRun"]) -> None:
-        """Take note of those that fail before any request, or after one of these runs."""
+        """Excuse the invariants that fail before any request, or after one of these correct runs."""
         if part.replayer.recording.invariants:
             with self.executor([ActorPart(part.replayer, checks_invariants=True)]) as executor:
                 self.excused |= RequestRun(self, executor.observe(replay(()))).results[0].violations
@@ -141,7 +144,7 @@ class RequestRun:
 
     @cached_property
     def results(self) -> list[ActorResult]:
-        """In the order of the actors."""
+        """The result of each actor, in their order."""
         outcomes = sorted(self.execution.outcomes.items())
         return [cast("ActorResult", outcome.value) for _, outcome in outcomes]
 
@@ -151,7 +154,7 @@ class RequestRun:
 
     @property
     def violations(self) -> Violations:
-        """Those of the invariants that hold without a race or a crash."""
+        """The broken invariants, without those that fail even without a race or a crash."""
         return {name: text for name, text in self.observation.violations.items() if name not in self.testbed.excused}
 
     @property
@@ -163,12 +166,12 @@ class RequestRun:
 
     @property
     def state(self) -> State:
-        """Not cached, since the testbed may learn of further volatile values."""
+        """The added and removed rows. It is not cached, since the testbed may learn of further volatile values."""
         return self.testbed.normalizer.state(self.observation, (), names_identifiers=False)
 
     @property
     def changes(self) -> Changes:
-        """Without sessions, and without what the user has declared not to matter."""
+        """The changed rows and cells, without sessions and without what the user has declared not to matter."""
         changes = changes_of(self.state, self.testbed.seed.catalog).elements()
         return Counter(change for change in changes if not self._is_declared(change) and not self._is_logged(change))
 
@@ -196,7 +199,7 @@ class RequestRun:
 
     @cached_property
     def statements(self) -> list[Statement]:
-        """Those of all actors, in the order in which they began."""
+        """The statements of all actors, in the order in which they began."""
         found = [each for actor in self.execution.outcomes for each in statements_of(self.execution, actor)]
         return sorted(found, key=lambda statement: statement.began)
 
@@ -217,6 +220,8 @@ def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
 
 
 class _ReplayExecutor(Executor):
+    """An executor whose actors relay replays, and which checks the user's invariants after each run."""
+
     def __init__(
         self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None, independence: Independence
     ) -> None:

@@ -64,7 +64,10 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
 
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
-    """The text depends on nothing but the remedy, so that the reports can fold the findings that share one."""
+    """Return the advice for an exception.
+
+    The text depends on nothing but the remedy, so that the reports can fold the findings that share one.
+    """
     if failure.cause is FailureCause.DUPLICATE_KEY:
         return remedy_for(Kind.CHECK_THEN_ACT, _LAYERS[orm], anomaly=Anomaly.UNHANDLED_REFUSAL)
     return _FOR_FAILURES[failure.cause]

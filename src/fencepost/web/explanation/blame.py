@@ -33,11 +33,11 @@ class Lines(NamedTuple):
     first: CallSite | None
     second: CallSite | None
     responsible: CallSite
-    """One of the two. It is ``second`` if the function has both."""
+    """The line in the responsible function. It is ``second`` if that function has both."""
 
 
 def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: bool) -> Lines | None:
-    """Return None if the stacks have no line that is specific to the steps."""
+    """Return the lines that lead to two steps, or None if the stacks have none that is specific to them."""
     for in_libraries in (False, True):
         ours, theirs = (_outermost_first(stack, in_libraries=in_libraries) for stack in (first, second))
         if lines := _choose(ours, theirs, second, first_is_read=first_is_read):
@@ -72,7 +72,10 @@ def _choose(
 
 
 def _count_common_frames(ours: Sequence[CallSite], theirs: Sequence[CallSite]) -> int:
-    """Two calls from different lines have different frames, even if they call the same function."""
+    """Count the outer frames that two stacks share.
+
+    Two calls from different lines have different frames, even if they call the same function.
+    """
     depth = 0
     for one, other in zip(ours, theirs, strict=False):
         if (one.path, one.function) != (other.path, other.function):

@@ -63,7 +63,7 @@ _EFFECT_KINDS = {
 def conclude_race(
     run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None, window: ReadWindow | None = None
 ) -> Conclusion:
-    """A request may race on many tables. Explain only what has happened to those that bear on the harm."""
+    """Name the anomaly of a race. A request may race on many tables, and only those that bear on the harm count."""
     relevant: set[str] = set()
     if harm and harm.symptom is Symptom.LOST_UPDATE:
         relevant = {harm.subject}
@@ -83,7 +83,10 @@ def conclude_race(
 
 
 def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> Finding:
-    """Call it while the testbed is still set, since it takes a few runs to find the stale read."""
+    """Return the finding for a race.
+
+    Call it while the testbed is still set, since it takes a few runs to find the stale read.
+    """
     harm, run = race.harm, race.run
     recordings = [part.replayer.recording for part in parts]
     failure = failure_of(run) if harm.rule is Rule.EXCEPTION else None
@@ -142,7 +145,7 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
 
 
 def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedUnit) -> Finding:
-    """The line to fix is the one that enqueues the task."""
+    """Return the finding for a task that starts early. The line to fix is the one that enqueues the task."""
     harm, run = race.harm, race.run
     outcome = run.results[1].response
     error = outcome.error if outcome and harm.symptom is Symptom.SERVER_ERROR else ""
@@ -209,7 +212,7 @@ def _finding(
     diagnostic: Diagnostic,
     runs: Sequence[RequestRun],
 ) -> Finding:
-    """The harmful run comes first. The diagnostic may also have values of the others."""
+    """Return a finding without the secrets of these runs, of which the harmful one comes first."""
     run = runs[0]
     secrets = Secrets.of(run.testbed.seed, [each.observation for each in runs])
     return Finding(
@@ -227,7 +230,10 @@ def _finding(
 
 
 def _kind_of_race(race: HarmfulRace, conclusion: Conclusion) -> Kind:
-    """A request may have races that do no harm, so the symptom goes before the pattern of its statements."""
+    """Return the kind of bug behind a race.
+
+    A request may have races that do no harm, so the symptom goes before the pattern of its statements.
+    """
     symptom = race.harm.symptom
     if symptom is Symptom.LOST_UPDATE:
         return Kind.LOST_UPDATE

@@ -37,13 +37,15 @@ from fencepost.web.triage.harm import Harm
 from fencepost.web.triage.races import judge_race
 
 MAX_STRETCHES = 8
-"""Of one request. Each costs a run."""
+"""How many stretches of one request are searched for the stale read. Each costs a run."""
 
 
 @dataclass(frozen=True)
 class Place:
+    """Where a finding is to be fixed, and the lines to show."""
+
     location: Location | None
-    """In the function to fix. None if neither the project nor a library other than the framework has a part in it."""
+    """A line in the function to fix. None if only the framework has a part in it."""
     excerpts: tuple[Excerpt, ...] = ()
 
 
@@ -62,7 +64,7 @@ class Step:
 
 @dataclass(frozen=True)
 class ReadWindow:
-    """A request has read something, and not yet acted on it."""
+    """The span between a read of a request and the step that acts on it."""
 
     actor: int
     alone: RequestRun
@@ -104,7 +106,10 @@ def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
 
 
 def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
-    """Either side may be the one to change, so show both. The first in the code is the place, whoever has failed."""
+    """Return the place of a deadlock.
+
+    Either side may be the one to change, so show both. The first in the code is the place, whoever has failed.
+    """
     places = []
     for held, wanted in orders:
         lines = responsible_lines(held.request.stack, wanted.request.stack, first_is_read=False)
@@ -230,7 +235,7 @@ def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
 
 
 def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
-    """Yield one for each read of something that the other request writes, if a step of the subject follows it."""
+    """Yield a window for each read of something that the other request writes, if a step of the subject follows."""
     harm, alone = race.harm, race.baseline.alone[actor]
     theirs = {region for each in _writes(race.baseline.alone[1 - actor]) for region in each.effects.writes}
     of_subject = _steps_of_subject(harm, alone)

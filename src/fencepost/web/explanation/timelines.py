@@ -19,13 +19,15 @@ LATER_REQUEST = 2
 """The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
 MAX_STATEMENTS = 4  # of one actor, apart from its commits
 MAX_LASTING_WRITES = 3
-"""The timeline of a crash shows this many of the writes that were committed before it."""
+"""How many of the writes that were committed before a crash its timeline shows."""
 STATEMENT_WIDTH = 90
 SUMMARY_WIDTH = 30
-"""A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
+"""The longest row that is shown. A longer one is hard to read, and may hold a password hash or a token."""
 
 
 class RequestTimeline(Timeline):
+    """The timeline of a run, with only the statements that bear on the harm, and without secrets."""
+
     def __init__(self, run: RequestRun, retry: Retry = Retry.BY_USER) -> None:
         super().__init__(run.observation)
         self._fault = "gets an exception, and gives up" if retry is Retry.AFTER_EXCEPTION else "the process dies"

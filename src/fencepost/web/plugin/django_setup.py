@@ -42,7 +42,10 @@ def _missing_options(config: pytest.Config, script: Path) -> list[str]:
 
 
 def _has_settings(config: pytest.Config) -> bool:
-    """pytest-django copies its options to the environment. Without it, the option may still be in the file."""
+    """Return whether Django's settings are configured.
+
+    pytest-django copies its options to the environment. Without it, the option may still be in the file.
+    """
     conf = sys.modules.get("django.conf")
     if SETTINGS_VARIABLE in os.environ or (conf is not None and conf.settings.configured):
         return True

@@ -19,19 +19,21 @@ from fencepost.web.regression.originals import own_node_id
 from fencepost.web.replay.invariants import Invariants
 
 SILENT_WAIT_S = 60
-"""Any value will do, since the question is repeated until there is room."""
+"""The timeout of one wait for room in the backlog. Any value will do, since the wait is repeated."""
 
 
 class RecordingHooks:
+    """Records the requests of each test, and submits them to the service when the test has ended."""
+
     def __init__(
         self, path: str, options: Options, watch: Watch | None, wait_for_room: Callable[[], object] | None = None
     ) -> None:
-        """``wait_for_room`` shows the progress while it waits. By default, this waits in silence."""
+        """Connect to the service. ``wait_for_room`` may show progress; by default, the hooks wait in silence."""
         self._path = path
         self._options = options
         self._watch = watch
         self._invariants: dict[Path, Invariants] = {}
-        """By the file of a test."""
+        """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
         self._recorder = Recorder(options.endpoints, functions=options.functions)
         self._resources = contextlib.ExitStack()
@@ -101,7 +103,7 @@ class RecordingHooks:
             pass
 
     def _give_up(self, failure: str) -> None:
-        """The channel may be in the middle of a message, so this needs a new one."""
+        """Stop submitting, and report why. That takes a new channel: the old one may be in the middle of a message."""
         self._service = None
         with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
             service.ask(Results(failures=[failure]))

@@ -18,7 +18,10 @@ SOCKET_KEY = "fencepost_socket"
 
 
 def register(config: pytest.Config) -> None:
-    """With pytest-xdist, each worker records its own tests, and the main process has the service and the report."""
+    """Register the hooks of this process.
+
+    With pytest-xdist, each worker records its own tests, and the main process has the service and the report.
+    """
     resources = contextlib.ExitStack()
     config.add_cleanup(resources.close)
     try:

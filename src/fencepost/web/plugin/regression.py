@@ -57,7 +57,10 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
 
 
 def _drop_automatic_fixtures(test: pytest.Item) -> None:
-    """They are meant for the application, and the original gets them. A frozen clock would break the race itself."""
+    """Remove the autouse fixtures of a regression test.
+
+    They are meant for the application, and the original gets them. A frozen clock would break the race itself.
+    """
     if isinstance(test, pytest.Function):
         requested = set(inspect.signature(test.function).parameters)
         requested.update(name for mark in test.iter_markers("usefixtures") for name in mark.args)
@@ -65,7 +68,7 @@ def _drop_automatic_fixtures(test: pytest.Item) -> None:
 
 
 def replay_for(test: pytest.Item) -> ReplayFixture:
-    """The caller must close it."""
+    """Return the fixture for a regression test whose originals have run. The caller must close it."""
     __tracebackhide__ = True
     marked = Marked.on(test)
     originals = test.stash[_ORIGINAL_RUN]
@@ -87,6 +90,8 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
 
 
 class RegressionTests:
+    """The hooks that run each regression test after its originals, and the resources that those tests share."""
+
     def __init__(self, config: pytest.Config) -> None:
         self._resources = contextlib.ExitStack()
         config.add_cleanup(self._resources.close)
@@ -96,7 +101,7 @@ class RegressionTests:
 
     @cached_property
     def _copies(self) -> Copies:
-        """They last for the session, so that the tables are created only once."""
+        """The copies of the database. They last for the session, so that the tables are created only once."""
         server = choose_server(None)
         self._resources.callback(Databases(server).drop_all)
         return self._resources.enter_context(contextlib.closing(Copies(server, self._new_directory())))
@@ -125,7 +130,10 @@ class RegressionTests:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
-        """To ``race``, a replay that gives up looks like an actor that fails. But it says nothing about the bug."""
+        """Report a failure in the terms of requests, and an obstacle as inconclusive.
+
+        To ``race``, a replay that gives up looks like an actor that fails. But it says nothing about the bug.
+        """
         __tracebackhide__ = True
         fixture = item.stash.get(_FIXTURE, None)
         try:

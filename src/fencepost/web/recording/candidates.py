@@ -16,7 +16,7 @@ from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.replay.checkpoint import Checkpoint
 
 MAX_FOLLOWERS = 2
-"""For one request. Each is a process, and costs a few runs for each note."""
+"""The most followers of one request. Each is a process, and costs a few runs for each note."""
 
 
 class Follower(NamedTuple):
@@ -28,11 +28,11 @@ class Follower(NamedTuple):
 
 @dataclass(frozen=True)
 class Candidate:
-    """A request that can be examined."""
+    """A request that can be examined. It is kept, with its checkpoint, until its test has ended."""
 
     recording: RecordedUnit
     features: frozenset[Hashable]
-    """It is worth examining if no earlier request had one of these."""
+    """Its coverage; see ``Features``."""
     trace: RequestTrace
     checkpoint: Checkpoint
     is_of_fixture: bool
@@ -46,7 +46,7 @@ class Candidate:
             follower.checkpoint.close()
 
     def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
-        """The examiner repeats the request itself in any case."""
+        """Return whether a later request may show harm. The examiner repeats the request itself in any case."""
         endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
         depends = any(use.table in trace.used_tables for use in self.trace.writes)
         return depends and endpoint not in endpoints and len(self.followers) < MAX_FOLLOWERS
@@ -91,7 +91,10 @@ def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
 
 
 def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, Job]]:
-    """A request that does nothing new may still change other columns, which only a replay shows."""
+    """Yield the jobs that only take a footprint.
+
+    A request that does nothing new may still change other columns, which only a replay shows.
+    """
     for candidate in candidates:
         recording = candidate.recording
         if candidate.is_of_fixture or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
@@ -108,7 +111,10 @@ def _as_partner(job: Job) -> Job:
 
 
 def _of_partner(features: Features) -> Features:
-    """A partner is not examined, so it must not stand in for a request that does the same."""
+    """Return the features of a partner.
+
+    A partner is not examined, so it must not stand in for a request that does the same.
+    """
     return frozenset(("partner", feature) for feature in features)
 
 

@@ -129,7 +129,7 @@ def read_schema(query: Query) -> PostgresSchema:
 
 
 def _definitions(query: Query) -> list[Definition]:
-    """Return them in the order in which they can be created."""
+    """Return the definitions of all objects, in the order in which they can be created."""
     rows = f"""{_WITH}
         SELECT json_agg(json_build_array(subject, statements) ORDER BY place, rank, subject, statements)::text
         FROM ({_ALL_KINDS}) AS definitions (place, subject, statements, rank)"""
@@ -137,6 +137,6 @@ def _definitions(query: Query) -> list[Definition]:
 
 
 def _json(query: Query, sql: str) -> list[Any]:
-    """Text is what all drivers return alike."""
+    """Return the rows of a query by way of JSON, since text is what all drivers return alike."""
     ((text,),) = query(sql)
     return list(json.loads(text or "[]"))

@@ -17,7 +17,7 @@ from fencepost.web.recording import postgres_schema, sqlite_schema
 # ruff: noqa: S608 - all names are quoted
 
 MAX_ROWS = 50_000
-"""In one table. Each schedule reads the tables that a request writes, so more would take too long."""
+"""The most rows in one table. Each schedule reads the tables that a request writes, so more would take too long."""
 
 _RowsByTable = Mapping[TableName, Sequence[tuple[Value, ...]]]
 

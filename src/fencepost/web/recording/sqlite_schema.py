@@ -25,7 +25,7 @@ _cache: dict[tuple[object, ...], SqliteSchema] = {}
 
 
 def read_schema(query: Query) -> SqliteSchema:
-    """An attached database becomes a schema."""
+    """Return the schema of a connection. Each attached database becomes a schema of PostgreSQL."""
     objects = []
     for _, database, _ in query("PRAGMA database_list"):
         if database != "temp":
@@ -46,7 +46,10 @@ def database_of(table: TableName) -> str:
 
 
 def _objects(query: Query, database: str) -> list[SqliteObject]:
-    """Views stay in the order of their creation, since one may use another. That of indexes is often random."""
+    """Return the objects other than ordinary tables.
+
+    Views stay in the order of their creation, since one may use another. That of indexes is often random.
+    """
     schema = DEFAULT_SCHEMA if database == "main" else database
     rows = query(f"""
         SELECT CASE WHEN sql LIKE 'CREATE VIRTUAL%' THEN 'virtual table' ELSE type END, name, tbl_name, sql

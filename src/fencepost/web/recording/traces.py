@@ -19,28 +19,30 @@ class Use(NamedTuple):
 
     verb: Verb
     table: str
-    """As in ``TableAccess.name``."""
+    """The name of the table, as in ``TableAccess.name``."""
     site: CallSite | None
 
 
 class RequestTrace:
+    """Collects the statements of one unit of a test, and takes the snapshot before its first write."""
+
     def __init__(self, outer: "RequestTrace | None" = None) -> None:
         self.outer = outer
-        """That of the unit within which this one runs, as an eager task does. It gets the same statements."""
+        """The trace of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
         self.obstacle: NotExamined | None = None
         self.earlier_candidates = 0
         """How many units of its test had been kept when it began."""
         self.redis_keys: dict[RedisKey, list[list[object]]] = {}
-        """Each as it was before the request first used it."""
+        """The keys that it uses, each as it was before the first use."""
         self.ended_as: str | None = None
         """The name of the unit, once it has ended."""
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES
         self._writing_functions: dict[Hashable, set[str]] = {}
-        """By database."""
+        """The names of the SQL functions that may write, by database."""
 
     @property
     def with_outer(self) -> list["RequestTrace"]:
@@ -72,7 +74,7 @@ class RequestTrace:
 
     @property
     def written_tables(self) -> frozenset[str]:
-        """Those of the snapshot that are known to be written, by their keys there."""
+        """The tables that are known to be written, by their keys in the snapshot."""
         names = {use.table for use in self.writes if use.verb is not Verb.UNKNOWN}
         tables = self.snapshot.tables if self.snapshot else ()
         return frozenset(key for key in tables if self._dialect.fold(key) in names)
@@ -102,7 +104,7 @@ class RequestTrace:
         return summary.accesses | {TableAccess(Verb.UNKNOWN, name) for name in writers}
 
     def _writing_functions_of(self, statement: OrmStatement) -> set[str]:
-        """Ask once for each request, since any test may define functions."""
+        """Return the SQL functions that may write. They are read for each request, since any test may define some."""
         if statement.database not in self._writing_functions:
             try:
                 functions = read_functions(statement.connection)

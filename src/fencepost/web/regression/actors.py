@@ -86,7 +86,7 @@ class Dispatcher:
         self.obstacle: Inconclusive | None = None
         """Why a replay has given up, if one has."""
         self.requests: dict[int, RequestActor] = {}
-        """By actor, the requests of the latest schedule."""
+        """The requests of the latest schedule, by actor."""
         self._shared = SharedState()
         self._known: list[RequestActor] = []
         self._answers: dict[ActorPart, UsualAnswer] = {}
@@ -127,7 +127,10 @@ class Dispatcher:
         )
 
     def _join_schedule(self, request: RequestActor) -> SharedState:
-        """Each schedule starts all of its actors, so one that has been here before begins the next schedule."""
+        """Return the state that the actors of the current schedule share.
+
+        Each schedule starts all of its actors, so one that has been here before begins the next schedule.
+        """
         actor = current_actor()
         if actor is None:
             raise Inconclusive("a request can run only as an actor of fencepost.race(), or in Query.after()")

@@ -22,7 +22,10 @@ from fencepost.web.recording.recorder import Recorder, invariants_for
 MARKER = "fencepost_replay"
 
 MAX_ALIKE = 3
-"""After a fix such as an upsert, the request of the finding may have the same statements as an earlier one."""
+"""How many requests with the same features are kept.
+
+After a fix such as an upsert, the request of the finding may have the same statements as an earlier one.
+"""
 
 
 @dataclass(frozen=True)
@@ -43,9 +46,9 @@ class Marked:
 
 
 REGRESSION_TEST = pytest.StashKey[pytest.Item]()
-"""In the stash of the first original."""
+"""The regression test, in the stash of its first original."""
 OTHER_ORIGINALS = pytest.StashKey[Sequence[pytest.Item]]()
-"""Likewise. They run right after it."""
+"""The originals that run right after the first one, in its stash."""
 _OWN_NODE_ID = pytest.StashKey[str]()
 
 
@@ -127,7 +130,10 @@ class OriginalRun:
     skip_reason: str | None
 
     def candidate(self, endpoint: str, code: str | None, ordinal: int) -> Candidate:
-        """Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed."""
+        """Return one of the requests.
+
+        Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed.
+        """
         for candidate in self.candidates:
             recording = candidate.recording
             if (recording.endpoint, recording.ordinal) != (endpoint, ordinal):

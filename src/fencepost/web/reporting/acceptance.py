@@ -40,6 +40,8 @@ def read_entries(path: Path) -> list[PluginEntry]:
 
 
 class Acceptance:
+    """Matches the findings and obstacles of a run with the entries of ``fencepost-accepted.toml``."""
+
     def __init__(self, entries: Iterable[PluginEntry], reach: Reach, *, is_sqlite_only: bool) -> None:
         self._entries = {identity(entry): entry for entry in entries}
         self._reach = reach
@@ -47,7 +49,7 @@ class Acceptance:
         self._scope = reach.scope
         self._is_sqlite_only = is_sqlite_only
         self._found: dict[Key, list[Finding]] = {}
-        """The worst comes first."""
+        """The findings by their key, the worst first."""
         for cause in find_causes(self._results.findings):
             self._found.setdefault(key_of(cause.worst, self._scope.root), []).extend(cause.findings)
         self._by_former_key: dict[Key, AcceptedFinding] = {
@@ -80,7 +82,7 @@ class Acceptance:
         return self.accepts(finding) and not _names_endpoint_of(entry, finding)
 
     def blocked_endpoints(self) -> dict[str, EndpointResult]:
-        """Return those that keep the run from passing, each with only the obstacles that do."""
+        """Return the endpoints that keep the run from passing, each with only the obstacles that do."""
         blocked = {}
         for name, endpoint in self._results.endpoints.items():
             blockers = endpoint.blockers(is_sqlite_only=self._is_sqlite_only)
@@ -124,11 +126,17 @@ class Acceptance:
         return is_listed and self._is_acceptable(obstacle)
 
     def _is_acceptable(self, obstacle: NotExamined) -> bool:
-        """A run that has examined nothing fails in any case, and its obstacles say why."""
+        """Return whether an entry may accept an obstacle.
+
+        A run that has examined nothing fails in any case, and its obstacles say why.
+        """
         return obstacle.tolerance is not Tolerance.NEVER and self._results.has_examined
 
     def _may_have_former_key(self, entry: AcceptedFinding) -> bool:
-        """An entry of release 0.6 looks like one of 0.7, but the findings at its endpoints tell them apart."""
+        """Return whether release 0.6 may have written an entry.
+
+        An entry of release 0.6 looks like one of 0.7, but the findings at its endpoints tell them apart.
+        """
         if entry.affects:
             return False
         if findings := self._own_findings(entry):
@@ -205,7 +213,7 @@ def _merged(old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
 
 
 def _newly_affected(entry: AcceptedFinding, finding: Finding) -> list[str]:
-    """An accepted error includes the notes at its place."""
+    """Return what a finding affects beyond an entry. An accepted error includes the notes at its place."""
     is_compared = entry.affects and (finding.is_harmful or entry.is_note)
     return sorted(finding.affects.difference(entry.affects)) if is_compared else []
 

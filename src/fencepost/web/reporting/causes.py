@@ -16,7 +16,7 @@ class Cause:
     """The races, or the crashes, that harm one table and are fixed in one function, from whichever endpoint."""
 
     findings: Sequence[Finding]
-    """The worst comes first. In a report, that is the worst of those that an accepted entry leaves out, if any."""
+    """Its findings, the worst first. In a report, those that an accepted entry leaves out come before all others."""
 
     @property
     def worst(self) -> Finding:
@@ -32,7 +32,7 @@ class Group:
     """One entry of a report. It has the crashes or the exceptions with one remedy, or the harm of one race."""
 
     causes: Sequence[Cause]
-    """The first one is shown in full."""
+    """Its causes, of which the first is shown in full."""
 
     @property
     def worst(self) -> Finding:
@@ -93,7 +93,10 @@ def _function_of(finding: Finding) -> Hashable:
 
 
 def _importance(finding: Finding) -> tuple[int | str, ...]:
-    """Damaged data goes first. Any user can provoke a race, but a crash must hit a small window by chance."""
+    """Return the sort key of a finding.
+
+    Damaged data goes first. Any user can provoke a race, but a crash must hit a small window by chance.
+    """
     location = finding.diagnostic.location
     return (
         not finding.is_harmful,
@@ -110,7 +113,10 @@ def _importance(finding: Finding) -> tuple[int | str, ...]:
 
 
 def key_of(finding: Finding, root: Path) -> Key:
-    """The first test to reach the code decides the endpoint, the scenario and the symptom, so a key has none."""
+    """Return the key that identifies a finding from one run to the next.
+
+    The first test to reach the code decides the endpoint, the scenario and the symptom, so a key has none.
+    """
     return _key(finding, finding.diagnostic.location, finding.endpoints[0], finding.subject, root)
 
 
@@ -126,7 +132,7 @@ def hazard_of(scenario: Scenario) -> Hazard:
 
 
 def names_of(endpoint: str) -> set[str]:
-    """Return those by which an entry may name it. Release 0.6 has left out the operation."""
+    """Return the names that an entry may have for an endpoint. Release 0.6 has left out the operation."""
     return {one_line(endpoint), one_line(without_operation(endpoint))}
 
 

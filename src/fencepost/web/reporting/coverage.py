@@ -11,7 +11,7 @@ from fencepost.web.data.results import Competition, EndpointResult, Exploration,
 from fencepost.web.data.rules import Rule
 
 EndpointsByReason = Mapping[str, list[str]]
-"""The reason that needs attention most comes first."""
+"""Lists of endpoints, by a reason. The reason that needs attention most comes first."""
 
 COMPETITION_NAMES = {
     Competition.TWO_USERS: "between two users",
@@ -20,20 +20,22 @@ COMPETITION_NAMES = {
     Competition.REDELIVERY: "with a second delivery",
     Competition.EARLY_START: "with an enqueued task",
 }
-"""Each follows the word "race"."""
+"""The words that follow "race" for each competition."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Coverage:
+    """The endpoints of a run, grouped by how far they were examined."""
+
     examined: list[str]
     total: int
     partly_examined: EndpointsByReason
     not_examined: EndpointsByReason
     skipped: Mapping[Competition, EndpointsByReason]
-    """Only those competitions that were skipped for some request."""
+    """The competitions that were skipped for some request, each with its reasons."""
     explorations: list[Exploration]
     dismissed: Mapping[Rule, Mapping[str, int]]
-    """For each rule that has dismissed outcomes, their number by endpoint."""
+    """The number of dismissed outcomes, by rule and by endpoint."""
 
     @property
     def dismissed_count(self) -> int:
@@ -48,7 +50,7 @@ class Coverage:
 
     @property
     def skipped_phrase(self) -> str:
-        """Such as "races between two users at 3 endpoints", or empty."""
+        """A phrase such as "races between two users at 3 endpoints", or an empty string."""
         phrases = [
             f"{COMPETITION_NAMES[competition]} at {counted(_count_endpoints(reasons), 'endpoint')}"
             for competition, reasons in self.skipped.items()

@@ -55,7 +55,10 @@ def accept_findings(report: Report) -> Report:
 
 
 def _may_replace(path: Path, is_report: Callable[[str], bool]) -> bool:
-    """A report is known by its content, since those of release 0.6 have no mark. A full disk leaves an empty file."""
+    """Return whether a path is free or has an earlier report.
+
+    A report is known by its content, since those of release 0.6 have no mark. A full disk leaves an empty file.
+    """
     if not os.path.lexists(path):
         return True
     try:

@@ -18,11 +18,14 @@ REDRAW_INTERVAL_S = 1.0
 
 
 class Monitor:
-    """If the service has died, the methods do nothing. The end of the session finds that out and reports it."""
+    """Polls the service, and shows its findings and its progress.
+
+    If the service has died, the methods do nothing. The end of the session finds that out and reports it.
+    """
 
     def __init__(self, path: str, display: Display | None, report_on: Callable[[Results], Report]) -> None:
         self.results = Results()
-        """The latest ones. They are kept even if the service dies."""
+        """The latest results. They are kept even if the service dies."""
         self._path = path
         self._display = display
         self._report_on = report_on
@@ -46,7 +49,7 @@ class Monitor:
 
     @contextlib.contextmanager
     def in_background(self) -> Iterator[None]:
-        """For a process that runs no tests, and gets no call of a hook while its workers wait for the examination."""
+        """Poll in a thread, for a process that runs no tests and so gets no hook call while its workers wait."""
         is_over = threading.Event()
 
         def watch() -> None:
@@ -71,7 +74,7 @@ class Monitor:
             yield
 
     def _update(self, question: Await) -> BacklogStatus | None:
-        """Return None if there is no reason to wait."""
+        """Ask the service, announce new findings, and return the status if there is still a reason to wait."""
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:  # Ctrl-C could leave an old one unusable
                 status: BacklogStatus = service.ask(question)

@@ -18,10 +18,12 @@ from fencepost.web.reporting.causes import hazard_of, names_of
 
 @dataclass(kw_only=True)
 class Scope:
+    """The tests that a run has covered."""
+
     root: Path
     """pytest's rootdir, to which node ids are relative."""
     outcomes: dict[str, bool] = field(default_factory=dict)
-    """For the node id of each test that was started or skipped, whether it has passed."""
+    """Whether each test that was started or skipped has passed, by its node id."""
     has_all_files: bool = False
     has_whole_files: bool = False
     """Whether each file that was collected has contributed all of its tests."""
@@ -54,10 +56,10 @@ class Effort:
     """The options that narrow or widen a search."""
 
     budget: int = 0
-    """As in ``Sighting``."""
+    """The value of ``--fencepost-budget``, or 0 for the default."""
     has_pairs: bool = True
     has_all_endpoints: bool = True
-    """Apart from those that the ini file excludes from every run."""
+    """Whether no endpoint is left out, apart from those that the ini file excludes from every run."""
 
     def includes(self, budget: int) -> bool:
         return Budget.of(self.budget).includes(Budget.of(budget))
@@ -117,7 +119,10 @@ class Reach:
         )
 
     def _has_missed_pair(self, sighting: Sighting) -> bool:
-        """A pair need not have been raced, since a fix may remove its conflict."""
+        """Return whether the pair of a sighting was left out or could not be staged.
+
+        A pair need not have been raced, since a fix may remove its conflict.
+        """
         missed = [*self.results.pairs.left_out, *self.results.pairs.unstaged]
         return not self.effort.has_pairs or any(set(pair) <= set(sighting.endpoints) for pair in missed)
 

@@ -26,6 +26,8 @@ MAX_NAMES = 3
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
+    """The options that affect only the verdict and the reports."""
+
     directory: Path
     accepted_path: Path
     accept: bool = False
@@ -35,17 +37,19 @@ class ReportOptions:
     settings: Mapping[str, str] = field(default_factory=dict)
     """The production settings, as they may be shown."""
     arguments: Sequence[str] = ()
-    """Those on the command line that a rerun needs, too."""
+    """The arguments of the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
     effort: Effort = field(default_factory=Effort)
     functions: Sequence[str] = ()
-    """Those of ``fencepost_functions``."""
+    """The value of ``fencepost_functions``."""
     revision: str | None = None
-    """That of ``--fencepost-changed``."""
+    """The value of ``--fencepost-changed``."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Report:
+    """The results of a run, compared with the accepted findings. Each output format renders this."""
+
     results: Results
     scope: Scope
     options: ReportOptions
@@ -93,7 +97,7 @@ class Report:
 
     @cached_property
     def groups(self) -> list[Group]:
-        """Those that fail the run."""
+        """The groups of the causes that fail the run."""
         return fold(self.failing)
 
     @cached_property

@@ -82,7 +82,7 @@ def _group_lines(report: Report, group: Group, level: Level, width: int | None) 
 
 
 def _reproduction_lines(report: Report, cause: Cause) -> list[Text]:
-    """These lines are never wrapped, so that they can be copied."""
+    """Return the lines that say how to reproduce a cause. They are never wrapped, so that they can be copied."""
     lines = []
     if file := report.regression_files.get(cause):
         lines += Remark("regression test", relative_path(file.path)).lines()

@@ -26,9 +26,9 @@ class Breakdown:
     """
 
     endpoints: list[str]
-    """All that it concerns."""
+    """All endpoints that it concerns."""
     kind: type[NotExamined]
-    """That of the obstacles which most of them have met."""
+    """The kind of obstacle that most of them have met."""
     obstacle: str
     """The most common one of that kind."""
     examples: list[str]
@@ -50,7 +50,7 @@ def has_failed(endpoint: EndpointResult) -> bool:
 
 
 def count_replayed(endpoints: Endpoints) -> int:
-    """An endpoint that needs no replay counts neither for the run nor against it."""
+    """Count the endpoints that were examined or have failed. One that needs no replay counts for neither side."""
     return sum(endpoint.is_examined or has_failed(endpoint) for endpoint in endpoints.values())
 
 
@@ -59,7 +59,10 @@ def _kinds_of_failure(endpoint: EndpointResult) -> set[type[NotExamined]]:
 
 
 def _most_common_kind(endpoints: Endpoints) -> type[NotExamined]:
-    """The texts of obstacles name files and lines, so one cause may have as many texts as endpoints."""
+    """Return the kind of obstacle that most endpoints have met.
+
+    The texts of obstacles name files and lines, so one cause may have as many texts as endpoints.
+    """
     kinds = Counter(kind for endpoint in endpoints.values() for kind in _kinds_of_failure(endpoint))
     return min(kinds, key=lambda kind: (-kinds[kind], kind.__name__))
 
@@ -74,7 +77,7 @@ def _breakdown(endpoints: Endpoints, kind: type[NotExamined]) -> Breakdown:
 
 
 class Status(StrEnum):
-    """The values are public."""
+    """The verdict of a run. The values are public."""
 
     PASSED = "passed"
     FAILED = "failed"
@@ -149,5 +152,8 @@ class Verdict:
 
     @property
     def _was_interrupted(self) -> bool:
-        """A limit on the time does not count. It bounds the depth, and what it leaves untouched is ``Unreached``."""
+        """Whether the run has stopped early.
+
+        A limit on the time does not count. It bounds the depth, and what it leaves untouched is ``Unreached``.
+        """
         return not self.scope.is_finished or (self.results.unfinished > 0 and not self.results.is_out_of_time)

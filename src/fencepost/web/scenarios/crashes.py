@@ -16,20 +16,22 @@ from fencepost.web.triage.crashes import CrashRuns, judge_crash
 from fencepost.web.triage.harm import Harm, as_broken
 
 LEASE_S = 3600
-"""What a crashed request has reserved may be freed by a timeout. The client is patient enough to wait this long."""
+"""How long a client waits for its retry. What a crashed request has reserved may be freed by a timeout."""
 
 
 @dataclass(frozen=True)
 class HarmfulCrash:
+    """A crash that does harm, with the runs that show it."""
+
     harm: Harm
     run: RequestRun
     """The request that crashes, and its retry."""
     once: RequestRun
     twice: RequestRun
     parts: tuple[ActorPart, ActorPart]
-    """Those of ``run``, without a follower."""
+    """The actors of ``run``, without a follower."""
     reference: RequestRun | None = None
-    """If a follower is broken, and so is the third actor of ``run``: the request without a crash, and that follower."""
+    """The request without a crash and then a follower, if that follower fails as the third actor of ``run``."""
     complaint: str = ""
     """What the invariant did that is broken, if any."""
 
@@ -37,7 +39,7 @@ class HarmfulCrash:
 def explore_crashes(
     testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int, followers: Followers
 ) -> tuple[list[HarmfulCrash], Exploration]:
-    """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
+    """Return the first crash for each symptom. ``once`` and ``twice`` are serial runs of the request."""
     crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
     points = list(crash_points(once, part.replayer.recording.delivery.retry))

@@ -31,11 +31,13 @@ from fencepost.web.triage.races import judge_race
 
 @dataclass(frozen=True)
 class EarlyTask:
+    """A task that a request enqueues before its last commit."""
+
     queued: QueuedTask
     stack: CallStack
     """The lines that enqueue it."""
     steps: int
-    """How many the request has taken once it has enqueued the task."""
+    """How many steps the request has taken once it has enqueued the task."""
 
 
 @dataclass(frozen=True)
@@ -57,13 +59,16 @@ def early_tasks(once: RequestRun) -> list[EarlyTask]:
 
 
 def unseen_writes(task: EarlyTask, run: RequestRun) -> list[Statement]:
-    """Return those that the request commits only after it has enqueued the task."""
+    """Return the writes that the request commits only after it has enqueued the task."""
     writes = [each for each in run.statements if each.actor == 0 and each.has_changed_rows]
     return [each for each in writes if each.committed >= task.steps and each.effects.written_tables - SESSION_TABLES]
 
 
 def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStart:
-    """Raise ``NotExamined`` if the task does not even work after the request."""
+    """Race a task against the rest of its request.
+
+    Raise ``NotExamined`` if the task does not even work after the request.
+    """
     testbed = once.testbed
     parts = (part, replace(part, task=task.queued))
     serial = testbed.run(*parts)
@@ -105,7 +110,10 @@ def _runs(parts: tuple[ActorPart, ...], once: RequestRun, task: EarlyTask) -> It
 
 
 def _judge(run: RequestRun, baseline: Baseline, task: EarlyTask) -> Judgment | None:
-    """Nobody sends a task again that has refused or has found nothing to do, so its work is lost."""
+    """Judge an early start, or return None if its outcome is correct.
+
+    Nobody sends a task again that has refused or has found nothing to do, so its work is lost.
+    """
     serial = baseline.serial[0]
     if run.results == serial.results and run.changes == serial.changes and not run.violations:
         return None

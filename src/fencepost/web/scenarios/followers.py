@@ -16,7 +16,7 @@ from fencepost.web.execution.testbed import RequestRun, Testbed
 
 @dataclass(frozen=True)
 class FollowerFailure:
-    """In both runs, the follower is the last actor."""
+    """A follower that fails after a harmful run, but not after a correct one. It is the last actor of both runs."""
 
     endpoint: str
     run: RequestRun
@@ -25,14 +25,19 @@ class FollowerFailure:
 
 @dataclass(frozen=True)
 class Followers:
+    """The later requests of a test that use a table which the examined request writes."""
+
     replayers: Sequence[Replayer]
     prepare: Callable[[Replayer], None]
-    """Most followers are never asked, so they are prepared only then."""
+    """Points a follower at the copy. Most are never asked, so that is done on demand."""
 
     def broken_by(
         self, testbed: Testbed, parts: Sequence[ActorPart], schedule: Schedule, correct: Sequence[Sequence[ActorPart]]
     ) -> FollowerFailure | None:
-        """``correct`` has the serial runs that are allowed. A follower that cannot be replayed says nothing."""
+        """Return the first follower that a run breaks.
+
+        ``correct`` has the serial runs that are allowed. A follower that cannot be replayed says nothing.
+        """
         for replayer in self.replayers:
             follower = ActorPart(replayer)
             with testbed.ignoring_obstacle([*parts, follower]):
@@ -47,7 +52,10 @@ class Followers:
 
 
 def _is_broken(run: RequestRun, references: Sequence[RequestRun], code: str) -> bool:
-    """A follower may name a row by the id that it had in the test. It then fails after any run."""
+    """Return whether a follower works after a correct run, and answers differently after this one.
+
+    A follower may name a row by the id that it had in the test. It then fails after any run.
+    """
     responses = [reference.results[-1].response for reference in references]
     works = any(response is not None and response.code == code for response in responses)
     return works and all(run.outlines[-1] != reference.outlines[-1] for reference in references)

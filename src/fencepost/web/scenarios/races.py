@@ -32,12 +32,14 @@ from fencepost.web.triage.races import judge_race
 
 @dataclass(frozen=True)
 class HarmfulRace:
+    """A race that does harm, with the runs that show it."""
+
     harm: Harm
     run: RequestRun
-    """If an endpoint is broken, its third actor makes the request once more, or is a follower."""
+    """The race. If an endpoint is broken, its third actor makes the request once more, or is a follower."""
     baseline: Baseline
     reference: RequestRun | None = None
-    """If an endpoint is broken, the same three requests without a race."""
+    """The same three requests without a race, if an endpoint is broken."""
 
     def demoted_for_mocked_locks(self) -> Self:
         is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
@@ -45,7 +47,10 @@ class HarmfulRace:
 
 
 def _cause_of(harm: Harm) -> Hashable:
-    """A request may lose the updates of two columns in two windows. If one is accepted, the other must still show."""
+    """Return a key that is equal for races of which only one is kept.
+
+    A request may lose the updates of two columns in two windows. If one is accepted, the other must still show.
+    """
     return harm.cause, harm.affects if harm.symptom is Symptom.LOST_UPDATE else None
 
 
@@ -54,7 +59,10 @@ class _BudgetUsed(Exception):
 
 
 class RequestRace:
-    """Creating it runs the serial orders. The testbed must be set for that, and for each call of ``explore``."""
+    """The search for harmful schedules of two requests.
+
+    Creating it runs the serial orders. The testbed must be set for that, and for each call of ``explore``.
+    """
 
     def __init__(
         self,
@@ -65,7 +73,7 @@ class RequestRace:
         budget: Budget,
         followers: Followers,
     ) -> None:
-        """``alone`` has a run of each request by itself."""
+        """Run the serial orders. ``alone`` has a run of each request by itself."""
         self.testbed = testbed
         self.scenario = scenario
         self.found: list[HarmfulRace] = []
@@ -78,7 +86,7 @@ class RequestRace:
         self._oracle = SerialOracle(testbed.normalizer, self._observe_serially, tolerated=())
         self._recall = Recall()
         self._schedules = 0
-        """How many have run, apart from the serial orders."""
+        """How many schedules have run, apart from the serial orders."""
         self._confirmed_causes: set[Hashable] = set()
         self._covers_windows = False
         self._coverage = Coverage()
@@ -128,7 +136,10 @@ class RequestRace:
 
     @contextlib.contextmanager
     def _executing(self) -> Iterator[None]:
-        """Each stage needs a new executor, since the testbed gets a new seed when the examination resumes."""
+        """Provide the executor.
+
+        Each stage needs a new executor, since the testbed gets a new seed when the examination resumes.
+        """
         with self.testbed.executor(self._parts, independence=self._independence) as executor:
             self._executor = executor
             yield
@@ -138,7 +149,7 @@ class RequestRace:
 
     @property
     def _serial_executions(self) -> list[Execution]:
-        """Those that have really run. For two equal requests, the second order is only a mirror image of the first."""
+        """The serial orders that have really run. For two equal requests, the second only mirrors the first."""
         serial = self.baseline.serial[:1] if self._is_symmetric else self.baseline.serial
         return [run.execution for run in serial]
 
@@ -162,7 +173,7 @@ class RequestRace:
         return Baseline(self._parts[0].replayer.recording, alone, serial, answers)
 
     def _search(self) -> Iterator[Execution]:
-        """The schedules through the windows go first. Yield each execution right after it has run or was recalled."""
+        """Yield each execution right after it has run or was recalled. The schedules through the windows go first."""
         for execution in self._serial_executions:
             self._recall.add(execution)
         windows = find_windows(
@@ -204,7 +215,7 @@ class RequestRace:
         self.is_finished = True
 
     def _judge_latest(self) -> HarmfulRace | Rule | None:
-        """Return None if a serial order explains the execution."""
+        """Judge the latest execution, or return None if a serial order explains it."""
         baseline = self.baseline
         run = RequestRun(self.testbed, self._executor.latest)
         # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.

@@ -31,9 +31,9 @@ from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.pool import Choice, Member, Pool
 
 MAX_JOBS = 64
-"""Each open job has up to four processes, and a socket to each. This stays well below the usual limits on those."""
+"""The most open jobs. Each has up to four processes with a socket each, which stays well below the usual limits."""
 MAX_MEMORY_BYTES = 4 * 2**30
-"""For the checkpoints of the open jobs. Two jobs for each examiner are allowed in any case."""
+"""The most memory for the checkpoints of the open jobs. Two jobs for each examiner are allowed in any case."""
 
 PASSED_OVER = "was skipped in favor of a similar request, which then could not be examined"
 NOT_REACHED = "has a request that was not reached before the run ended"
@@ -42,10 +42,12 @@ CUT_SHORT = "has a request that was not examined to the end before the run ended
 
 @dataclass(eq=False)
 class OpenJob:
+    """A job that has not finished, and how far it has got."""
+
     number: int
     job: Job
     checkpoints: Sequence[Channel]
-    """Empty once they are with an examiner."""
+    """The channels to its checkpoints, until they are passed to an examiner."""
     state: JobState = field(default_factory=JobState)
     stages: int = 0
     examiner: int | None = None
@@ -54,7 +56,7 @@ class OpenJob:
 
     @property
     def urgency(self) -> tuple[int, bool, int]:
-        """The lowest goes first. A pair or a partner has one stage, which comes after the first of each request."""
+        """The sort key: the lowest goes first. The only stage of a pair or a partner counts as a second stage."""
         turn = 1 if self.job.is_pair or self.job.is_partner else self.stages
         return turn, self.job.is_of_fixture, self.number
 
@@ -65,7 +67,7 @@ class OpenJob:
 
 
 class Backlog:
-    """Any thread may use it. An examiner is known by a number."""
+    """The priority queue of jobs, and their results. It is thread-safe. Jobs and examiners are numbered."""
 
     def __init__(self, options: Options) -> None:
         self._min_jobs = 2 * options.processes
@@ -76,10 +78,10 @@ class Backlog:
         self._recorded = Results()
         self._closed: dict[int, Results] = {}
         self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
-        """By endpoint, the features of the requests that were left out because others had those."""
+        """The features of the requests that were left out because others had them, by endpoint."""
         self._pool = Pool(options.max_pairs)
         self._newcomers: dict[int, Member] = {}
-        """By the number of its job, each request that is still to join the pool."""
+        """The requests that are still to join the pool, by the number of their job."""
         self._have_tests_ended = False
         self._numbers = 0
         self._stages = 0
@@ -191,7 +193,10 @@ class Backlog:
         self._changed.notify_all()
 
     def _new_pairs(self) -> Iterator[Choice]:
-        """The requests join the pool in the order of their jobs, each once its first stage has ended."""
+        """Yield the pairs that the pool chooses now.
+
+        The requests join the pool in the order of their jobs, each once its first stage has ended.
+        """
         unbegun = {each.number for each in self._open if not each.stages}
         for number in list(takewhile(lambda number: number not in unbegun, self._newcomers)):
             member = self._newcomers.pop(number)
@@ -223,7 +228,10 @@ class Backlog:
                     self._passed_over[open_job.job.endpoint] |= open_job.job.features
 
     def _make_room(self) -> None:
-        """The examiner of a job that has begun must be told, so that job is closed when it is put back."""
+        """Drop the least urgent jobs until the backlog is no longer full.
+
+        The examiner of a job that has begun must be told, so that job is closed when it is put back.
+        """
         while self._is_full(kept := [each for each in self._open if not each.is_dropped]):
             idle = [each for each in kept if not each.is_running]
             dropped = max(idle, key=lambda each: (self._need_for(each) is Need.STANDING_BY, each.urgency))
@@ -252,7 +260,7 @@ class Backlog:
 
 
 class _WaitBudget:
-    """Adds up the time in which any process of pytest waits for the examination."""
+    """The time for which pytest may still wait for the examination. Concurrent waits count once."""
 
     def __init__(self, max_time_s: float) -> None:
         self._remaining_s = max_time_s

@@ -1,5 +1,7 @@
 """Decides which jobs are needed, so that each feature is examined once.
 
+``Features`` in ``data/jobs.py`` says what a feature is.
+
 A job is needed if it is the first with some feature, or if all earlier ones with that feature have failed. Until that
 is known, it stands by. So the choice depends on the order of the tests, and not on how far the examination lags behind.
 """
@@ -15,13 +17,15 @@ MAX_ATTEMPTS = 3
 
 
 class Need(Enum):
+    """Whether a job must be examined, may have to be if an earlier one fails, or adds no coverage."""
+
     NEEDED = auto()
     STANDING_BY = auto()
     REDUNDANT = auto()
 
 
 class Deduplicator:
-    """A job is known by its number, and the numbers rise."""
+    """Tracks which jobs have each feature, and which of them were examined. Jobs are numbered as they arrive."""
 
     def __init__(self) -> None:
         self._jobs_by_feature: defaultdict[Hashable, list[int]] = defaultdict(list)

@@ -35,24 +35,26 @@ from fencepost.web.data.results import Pair, pair_of
 
 MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
-"""By default, the budget is ``MIN_PAIRS``, and one more for so many requests. A pair costs about as much as one."""
+"""How many requests add one pair to the default budget of ``MIN_PAIRS``. A pair costs about as much as a request."""
 MAX_MEMBERS = 48
-"""Each member is a process and a socket. Together with those of the backlog, they stay below the usual limits."""
+"""The size of the pool. Each member is a process and a socket; with the backlog, they stay below the usual limits."""
 MIN_MEMBERS = 8
-"""So many stay even if they exceed the bound on memory, or a large application would get no pairs."""
+"""How many members stay even if they exceed the bound on memory, or a large application would get no pairs."""
 MAX_MEMORY_BYTES = 4 * 2**30
-"""As for the backlog, this counts the pages that a checkpoint still shares with its test."""
+"""The most memory for the members. It includes the pages that a checkpoint still shares with its test."""
 
 
 @dataclass(eq=False)
 class Member:
+    """A request whose checkpoint is kept for pairs."""
+
     recording: RecordedUnit
     checkpoint: Channel
     """The channel to the checkpoint itself, from which each pair gets a new branch."""
     memory_bytes: int
     is_other_payload: bool
     footprint: Footprint | None = None
-    """Known once a replay has run."""
+    """Its footprint, once a replay has run."""
 
 
 class _Entry(NamedTuple):
@@ -68,17 +70,19 @@ Choice = tuple[Member, Member]
 
 
 class Pool:
+    """A sliding window over the requests, from which pairs are chosen."""
+
     def __init__(self, limit: int | None) -> None:
-        """``limit`` replaces the default budget."""
+        """Create an empty pool. ``limit`` replaces the default budget."""
         self._limit = limit
         self._members: dict[Member, _Entry] = {}
         self._entries: list[_Entry] = []
-        """Of all requests so far."""
+        """All requests so far."""
         self._requests = 0
         self._conflicts: dict[Choice, list[Conflict]] = {}
-        """Between the members."""
+        """The conflicts between the members."""
         self._seen: dict[Pair, set[Conflict]] = {}
-        """Between any two requests so far."""
+        """The conflicts between any two requests so far."""
         self._taken: set[Pair] = set()
         self._turns: Counter[Conflict] = Counter()
 

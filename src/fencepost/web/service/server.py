@@ -33,6 +33,8 @@ EXAMINER_DIED = "was being examined by a process that has died"
 
 
 class Service:
+    """Answers the pytest processes, and feeds each examiner from the backlog. Each of them gets a thread."""
+
     def __init__(self, directory: Path, options: Options) -> None:
         self._directory = directory
         self._options = options
@@ -100,7 +102,7 @@ class Service:
             self._backlog.put_back(taken, state)
 
     def _start_examiner(self) -> Channel:
-        """The server and the examiners start only when they are needed."""
+        """Start an examiner, and the PostgreSQL server for the first one. Neither starts before it is needed."""
         with self._lock:
             if self._is_stopping:
                 raise EOFError

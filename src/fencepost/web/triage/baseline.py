@@ -38,7 +38,10 @@ class QuietRefusal:
         return not self.usual <= self.refusal or self._has_surplus(self.refusal)
 
     def is_absent_from(self, words: Words) -> bool:
-        """The loser of a race may be refused in yet other words, and the winner may report another count."""
+        """Return whether a body with these words is a success.
+
+        The loser of a race may be refused in yet other words, and the winner may report another count.
+        """
         signs_of_success = self.usual - self.refusal
         if words & (self.refusal - self.usual):
             return False
@@ -98,7 +101,10 @@ def words_of(served: ActorResult) -> Words:
 
 
 def _writes_nothing(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
-    """Even a refusal may write a session, a log, or the time of the last visit. But it skips some write."""
+    """Return whether the second request of a serial run leaves the data alone.
+
+    Even a refusal may write a session, a log, or the time of the last visit. But it skips some write.
+    """
     if without_times(serial.changes) != without_times(other.changes):
         return False
     return _count_writes(serial, actor) < max(_count_writes(alone, 0), 1)  # none are seen within a function
@@ -111,10 +117,10 @@ def _count_writes(run: RequestRun, actor: int) -> int:
 
 @dataclass(frozen=True)
 class Baseline:
-    """The requests are called A and B."""
+    """The correct runs of two requests, A and B, with which their races are compared."""
 
     recording: RecordedUnit
-    """That of A."""
+    """The recording of A."""
     alone: Sequence[RequestRun]
     """A by itself, and B by itself."""
     serial: Sequence[RequestRun]

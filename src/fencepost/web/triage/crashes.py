@@ -38,7 +38,9 @@ from fencepost.web.triage.ranking import are_statistics, ranked
 
 @dataclass(frozen=True, kw_only=True)
 class CrashRuns:
-    """A crash is harmless if the retry leaves what the request leaves when it is made once.
+    """A crash, its retry, and the correct runs with which they are compared.
+
+    A crash is harmless if the retry leaves what the request leaves when it is made once.
 
     If a user has asked for the retry, it may also leave what the request leaves when it is made twice.
     """
@@ -47,9 +49,9 @@ class CrashRuns:
     once: RequestRun
     twice: RequestRun
     crashed: RequestRun
-    """It ends with the crash."""
+    """The run that ends with the crash."""
     retried: RequestRun
-    """It goes on with the retry."""
+    """The run that goes on with the retry."""
 
     @property
     def may_count_twice(self) -> bool:
@@ -66,7 +68,7 @@ class CrashRuns:
 
 
 def judge_crash(runs: CrashRuns) -> Judgment | None:
-    """Return None if the outcome is correct. An invariant must hold even before the retry."""
+    """Judge a crash, or return None if its outcome is correct. An invariant must hold even before the retry."""
     judgment = _judge_outcome(runs)
     broken = [run for run in (runs.crashed, runs.retried) if run.violations]
     return as_violation(judgment, broken[0]) if broken else judgment
@@ -103,14 +105,20 @@ def _is_failed_login(runs: CrashRuns) -> bool:
 
 
 def _may_break(runs: CrashRuns) -> bool:
-    """If all or none of the rows are stored, only the session can make the retry differ, and that does not last."""
+    """Return whether a crash leaves something that can break later requests.
+
+    If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
+    """
     changes = runs.crashed.changes
     is_halfway = bool(changes) and changes != runs.once.changes
     return is_halfway or any(CACHED_FOR_GOOD in action.marks for action in runs.crashed.execution.actions)
 
 
 def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
-    """If the request has set a flag that it would have cleared again, that is the cause."""
+    """Return the harm of a crash that breaks the endpoint.
+
+    If the request has set a flag that it would have cleared again, that is the cause.
+    """
     crashed = runs.crashed
     broken = as_broken(judgment, crashed)
     lasting = {change.cell for change in runs.once.changes}

@@ -15,7 +15,7 @@ _CONSTRAINT = re.compile(r'constraint "([^"]+)"')
 
 
 class FailureCause(Enum):
-    """Each has its own remedy."""
+    """Why a request fails in a race. Each has its own remedy."""
 
     DUPLICATE_KEY = auto()
     DEADLOCK = auto()
@@ -42,6 +42,8 @@ class LockOrder(NamedTuple):
 
 @dataclass(frozen=True)
 class Failure:
+    """An unhandled exception that only a race causes."""
+
     exception: str
     """The name of its class."""
     cause: FailureCause
@@ -49,11 +51,11 @@ class Failure:
     is_consequence: bool = False
     """Whether the application has caught the error of the database, and has then failed in another way."""
     lock_orders: tuple[LockOrder, ...] = ()
-    """That of each actor, if they deadlock on locks that their statements name."""
+    """The lock order of each actor, if they deadlock on locks that their statements name."""
 
 
 def failure_of(run: RequestRun) -> Failure | None:
-    """Return None unless one of two requests ends with an exception that it does not handle."""
+    """Return the unhandled exception with which one of two requests ends, if any."""
     for actor, result in enumerate(run.results[:2]):
         if result.has_failed and result.response and result.response.error:
             return _failure(run, actor, result.response.error)
@@ -87,7 +89,10 @@ def _failure(run: RequestRun, actor: int, error: str) -> Failure:
 
 
 def _lock_orders(run: RequestRun, victim: Statement) -> tuple[LockOrder, ...]:
-    """Each actor waits in its last statement before the deadlock ends, for what the other one has locked earlier."""
+    """Return the two sides of a deadlock.
+
+    Each actor waits in its last statement before the deadlock ends, for what the other one has locked earlier.
+    """
     by_actor = [[each for each in run.statements if each.actor == n and each.began <= victim.ended] for n in (0, 1)]
     if not all(by_actor):
         return ()

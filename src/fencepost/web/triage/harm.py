@@ -21,6 +21,8 @@ _PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
 
 @dataclass(frozen=True)
 class Harm:
+    """How the outcome of a race or a crash differs from the nearest correct one, and the rule that ranks it."""
+
     symptom: Symptom
     subject: str
     """The table or the effect that is wrong."""
@@ -31,7 +33,7 @@ class Harm:
     is_stuck: bool = False
     """Whether a crash has left a flag that is meant to be set only while the request runs."""
     invariant: str = ""
-    """The name of the one that is broken, if any."""
+    """The name of the invariant that is broken, if any."""
     follower: str = ""
     """The endpoint that is broken, if that is another one."""
     rule: Rule = Rule.HARM
@@ -60,7 +62,7 @@ class Harm:
 
     @property
     def affects(self) -> frozenset[str]:
-        """See ``Finding.affects``."""
+        """The names of what is wrong, as in ``Finding.affects``."""
         if self.rule is Rule.EXCEPTION:
             return frozenset({"response"})
         changes = self.extra + self.missing
@@ -81,7 +83,10 @@ Judgment = Harm | Rule
 
 
 def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
-    """The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first."""
+    """Return the most severe judgment.
+
+    The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first.
+    """
 
     def mildness(judgment: Judgment) -> tuple[Rank, int]:
         if isinstance(judgment, Rule):

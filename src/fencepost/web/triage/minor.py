@@ -45,6 +45,8 @@ View = Callable[[Changes], Changes]
 
 @dataclass(frozen=True)
 class MinorChanges:
+    """The trails and the gaps among the changes of one outcome."""
+
     trails: Collection[str]
     gaps: Collection[tuple[str, str]]
     """Tables and columns."""
@@ -87,7 +89,7 @@ class MinorChanges:
 
 
 def trails_of(alone: Sequence[RequestRun], serial: RequestRun) -> set[str]:
-    """The arguments are those of ``MinorChanges.of``."""
+    """Return the tables that are trails. The arguments are those of ``MinorChanges.of``."""
     trails = {table for run in alone for table in _trails(run)}
     return {table for table in trails if not _stops_second(table, alone, serial)}
 
@@ -122,7 +124,7 @@ def _stops_second(table: str, alone: Sequence[RequestRun], serial: RequestRun) -
 
 
 def is_visit(table: str, alone: RequestRun, serial: RequestRun) -> bool:
-    """``serial`` has the request twice."""
+    """Return whether the new rows of a table only record a visit. ``serial`` has the request twice."""
     definition = alone.testbed.seed.catalog.tables[table]
     rows = _new_rows(alone, table)
     repeats = [each for each in serial.statements if each.actor == 1 and table in each.effects.written_tables]
@@ -156,7 +158,10 @@ def _parent_of(row: Cells, key: ForeignKey) -> tuple[str, str]:
 
 
 def _is_copy(column: str, text: str, change: Change) -> bool:
-    """A number such as ``new_status`` only repeats the change of ``status``, so it is no amount."""
+    """Return whether a value of a new row is a copy of a changed one.
+
+    A number such as ``new_status`` only repeats the change of ``status``, so it is no amount.
+    """
     return change.is_numeric and change.column in column and text in (change.before, change.after)
 
 

@@ -29,7 +29,7 @@ from fencepost.web.triage.ranking import ranked, rule_for_claim, rule_for_duplic
 
 
 def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
-    """No serial order may explain the race, unless it has broken an invariant."""
+    """Judge a race that no serial order explains, or that has broken an invariant."""
     judgment = _judge_outcome(race, baseline, scenario)
     return as_violation(judgment, race) if race.violations else judgment
 
@@ -69,7 +69,7 @@ def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment
 
 
 def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
-    """A request that was refused may count as not having run."""
+    """Return the changes of each correct outcome. A request that was refused may count as not having run."""
     accepted = baseline.accepted(race)
     allowed = [run.changes for run in baseline.serial]
     allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if not accepted[actor]]
@@ -115,7 +115,10 @@ def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool
 
 
 def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
-    """The subject is what was gained. A request may first write something else, such as the time of its visit."""
+    """Return the harm of two requests that have both gained something.
+
+    The subject is what was gained. A request may first write something else, such as the time of its visit.
+    """
     changes = race.changes
     expected = baseline.nearest(changes).changes
     extra, missing = changes - expected, expected - changes
@@ -126,7 +129,7 @@ def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
 
 
 def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
-    """Both requests have made the write that should have stopped the second one, and only the responses show it."""
+    """Judge two requests that have both made the write that should stop the second. Only the responses show it."""
     changes = race.changes
     updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
     # Moving a time, as a cooldown does, is not among the changes.
@@ -183,7 +186,10 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view
 
 
 def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
-    """A request that makes all of its writes has not failed, even if the data then redirects it to another page."""
+    """Return whether a request of a race has stopped before its work was done.
+
+    A request that makes all of its writes has not failed, even if the data then redirects it to another page.
+    """
     if baseline.accepted(race)[actor]:
         return False
     alone = baseline.alone[actor]
@@ -222,7 +228,10 @@ def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
 
 
 def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
-    """Each request may have left it to the other one, like a mail that is due when the last item is done."""
+    """Return the harm of an effect that each serial order has, but the race does not.
+
+    Each request may have left it to the other one, like a mail that is due when the last item is done.
+    """
     if not all(baseline.accepted(race)) or all(race.changes != run.changes for run in baseline.serial):
         return None
     by_order = [lost_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]

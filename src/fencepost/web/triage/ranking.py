@@ -18,7 +18,7 @@ _IN_ROWS = (Symptom.LOST_UPDATE, Symptom.APPLIED_TWICE, Symptom.HALF_DONE, Sympt
 
 
 def ranked(judgment: Judgment, alone: Sequence[RequestRun], intent: Intent) -> Judgment:
-    """``alone`` has a run of each request by itself."""
+    """Return a judgment with its rule. ``alone`` has a run of each request by itself."""
     if isinstance(judgment, Rule):
         return judgment
     return replace(judgment, rule=_rule_for(judgment, alone, intent))

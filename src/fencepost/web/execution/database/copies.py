@@ -73,7 +73,7 @@ SELECT nspname::text, relname::text
 FROM dependents JOIN pg_class USING (oid) JOIN pg_namespace n ON n.oid = relnamespace"""
 
 MAX_GROWTH = 1.5
-"""By this factor, a table may outgrow the size that it had without dead rows. Nothing vacuums a copy."""
+"""The factor by which a table may outgrow the size that it had without dead rows. Nothing vacuums a copy."""
 
 NUL_SYMBOL = "\N{SYMBOL FOR NULL}"
 """Takes the place of the one character that PostgreSQL cannot store."""
@@ -88,7 +88,7 @@ class _Column(NamedTuple):
 
 
 class Copies:
-    """One for each schema that the tests use. ``directory`` is shared by all examiners."""
+    """The copies of one examiner: one for each schema that the tests use. All examiners share ``directory``."""
 
     def __init__(self, server: Server, directory: Path) -> None:
         self._server = server
@@ -115,7 +115,7 @@ class Copies:
         return self._copies[key]
 
     def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> SchemaGaps:
-        """The first examiner that needs the template creates it, and leaves its gaps for the others."""
+        """Create the template unless another examiner has, and return what its schema lacks."""
         with (self._directory / name).open("a+b") as record:
             fcntl.flock(record, fcntl.LOCK_EX)
             record.seek(0)
@@ -159,7 +159,7 @@ class Copies:
 
     @contextlib.contextmanager
     def _client(self, name: str, schema: Schema) -> Iterator[Client]:
-        """Also configure the database, since it does not inherit the settings of its template."""
+        """Connect to a database, and configure it, since it does not inherit the settings of its template."""
         settings = ["SET timezone = 'UTC'"]
         if isinstance(schema, PostgresSchema):
             settings.append(f"SET search_path = {schema.search_path}")
@@ -178,6 +178,8 @@ class Copies:
 
 
 class Copy:
+    """A PostgreSQL database with the schema of the tests, into which the rows of any snapshot can be loaded."""
+
     def __init__(self, database: PrivateDatabase, address: Address, client: Client, gaps: SchemaGaps) -> None:
         self.database = database
         self.address = address
@@ -203,7 +205,7 @@ class Copy:
             self._optional_checks.setdefault(self._keys[TableName(schema, parent)], []).append((child, trigger))
 
     def set_default_isolation(self, level: Isolation) -> None:
-        """Apply it to later connections. This form takes precedence over what the server has for the role."""
+        """Set the level of later connections. This form takes precedence over what the server has for the role."""
         if level is self._isolation:
             return
         database, setting = identifier(self.address.database), f"default_transaction_isolation = '{level.value}'"
@@ -321,7 +323,7 @@ def _interval(value: str | float) -> str:
 
 
 def _array(value: object) -> str:
-    """SQLite has no arrays, so applications store them there as JSON."""
+    """Return the text of an array. SQLite has no arrays, so applications store them there as JSON."""
     if isinstance(value, list):
         return f"{{{','.join(map(_array, value))}}}"
     if value is None:

@@ -72,7 +72,10 @@ def translated(sql: str) -> str:
 
 
 def _without_type(node: Node) -> Node:
-    """SQLite writes a boolean as 0 or 1. In quotes, PostgreSQL takes that for a boolean or a number, as needed."""
+    """Put a 0 or a 1 in quotes.
+
+    SQLite writes a boolean as 0 or 1. In quotes, PostgreSQL takes that for a boolean or a number, as needed.
+    """
     parent = node.parent
     while isinstance(parent, exp.Paren):
         parent = parent.parent

@@ -25,10 +25,10 @@ from fencepost.web.execution.database.sqlite_to_postgres import special_types, t
 # ruff: noqa: S608 - all names and values are quoted
 
 _DEFINITIONS_PER_TRANSACTION = 100
-"""The server has room for only so many locks."""
+"""How many objects one transaction creates. The server has room for only so many locks."""
 
 _FUNCTION_EXTENSIONS = ("pgcrypto", "uuid-ossp")
-"""A default or a query may call their functions, which a test on SQLite defines for itself."""
+"""Extensions whose functions a default or a query may call. A test on SQLite defines those for itself."""
 
 # Returns why the statements have failed, or null. Only the last one counts as done if its object exists already.
 _DEFINE = """
@@ -65,14 +65,16 @@ GROUP BY attrelid"""
 
 @dataclass(frozen=True)
 class SchemaGaps:
+    """What the copy lacks of the project's schema."""
+
     caveats: list[str]
-    """For the summary."""
+    """Sentences for the summary."""
     wrong_types: dict[str, str]
-    """For the key of each table that has one, a column that lacks its type, as in ``item.place (geometry)``."""
+    """A column that lacks its type, such as ``item.place (geometry)``, by the key of each table that has one."""
 
 
 def complete_schema(client: Client, schema: Schema, orm_schema: OrmSchema) -> SchemaGaps:
-    """Raise ``Mismatch`` if a table or a column is still missing."""
+    """Create what the ORM has not. Raise ``Mismatch`` if a table or a column is still missing."""
     client.query(_DEFINE)
     if isinstance(schema, SqliteSchema):
         types = special_types(schema, orm_schema)
@@ -95,7 +97,7 @@ def _caveat_for(failure: str) -> str:
 
 
 def _create_extensions(client: Client, types: Iterable[str], others: Iterable[str]) -> None:
-    """Only a migration would do so. Most extensions have the name of their type, as citext, hstore and vector do."""
+    """Create the extensions that only a migration would. Most have the name of their type, as citext does."""
     names = {word for each in types for word in re.findall(r"\w+", each.lower())}.union(others)
     available = {name for (name,) in client.query("SELECT name::text FROM pg_available_extensions")}
     statements = [f"CREATE EXTENSION {identifier(name)} CASCADE" for name in sorted(names & available)]
@@ -123,7 +125,10 @@ def _define(client: Client, definitions: Iterable[Definition]) -> Iterator[str]:
 
 
 def _lift_length_limits(client: Client) -> None:
-    """SQLite ignores them, so tests exceed them. If a view prevents this, only a value that is too long fails."""
+    """Remove the length limits of all varchar columns.
+
+    SQLite ignores them, so tests exceed them. If a view prevents this, only a value that is too long fails.
+    """
     changes = [Definition("", (statement,)) for (statement,) in client.query(_LENGTH_LIMITS)]
     list(_define(client, changes))
 

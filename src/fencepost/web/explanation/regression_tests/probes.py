@@ -32,8 +32,10 @@ ValueT = TypeVar("ValueT")
 
 @dataclass(frozen=True)
 class Probe:
+    """A query of the copy whose result a regression test compares."""
+
     name: str
-    """For a variable."""
+    """The name of its variable in the test."""
     sql: str
     is_aggregate: bool = False
     is_volatile: bool = False
@@ -85,12 +87,14 @@ def _readable(copy: Copy, probes: Sequence[Probe]) -> Iterator[tuple[Probe, obje
 
 
 class _Candidates:
+    """Derives probes from the changes of a harmful run."""
+
     def __init__(self, copy: Copy, run: RequestRun) -> None:
         self._copy = copy
         self._run = run
 
     def for_harm(self, harm: Harm) -> list[Probe]:
-        """Return the most telling ones first."""
+        """Return the probes that may show a harm, the most telling first."""
         changes = harm.extra + harm.missing + self._run.changes
         statistics = {change.cell for change in changes if is_statistic(change)}
 
@@ -135,7 +139,7 @@ class _Candidates:
         return steps[-1], f"{self._quoted(column)}::jsonb #>> '{{{','.join(steps)}}}'"
 
     def _quoted(self, name: str) -> str:
-        """Only the server knows which names need quotes."""
+        """Return a name as SQL. Only the server knows which names need quotes."""
         ((quoted,),) = self._copy.query(f"SELECT quote_ident({literal(name)})")
         return str(quoted)
 

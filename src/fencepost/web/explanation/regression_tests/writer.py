@@ -22,7 +22,7 @@ from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import Contention, scarce_column
 
 BUDGET = 100
-"""Each schedule costs two processes, so the default of ``race`` would take too long."""
+"""The schedules of a regression test. Each costs two processes, so the default of ``race`` would take too long."""
 
 Order = tuple[int, ...]
 
@@ -31,7 +31,7 @@ _CONDITIONS = (
     "first.is_accepted != second.is_accepted",
     "first.is_accepted and second.is_accepted",
 )
-"""By the number of requests that are accepted."""
+"""The condition of a check, by the number of requests that are accepted."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ class NoInvariant(Exception):
 
 
 class RegressionTestWriter:
-    """Its methods return the finding with a test. Call them while the testbed of the finding is still set."""
+    """Attaches regression tests to findings. Call its methods while the testbed of the finding is still set."""
 
     def __init__(self, copy: Copy, options: Options, results: Results) -> None:
         self._copy = copy

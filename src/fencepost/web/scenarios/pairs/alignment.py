@@ -38,13 +38,15 @@ from fencepost.web.scenarios.rivals.users import is_credential, requesting_user
 
 @dataclass(frozen=True)
 class Alignment:
+    """The rows on which two requests of different tests run, and how the guest finds its own among them."""
+
     rows: Mapping[str, TableRows]
     translation: Translation
-    """For the guest."""
+    """The translation of the guest's statements."""
 
 
 def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool) -> Alignment:
-    """Each run is that of a request by itself, on the rows of its test."""
+    """Match the rows of two tests. Each run is that of a request by itself, on the rows of its test."""
     ours, theirs = RowGraph.before(host), RowGraph.before(guest)
     our_usage, their_usage = Usage.of(host, ours), Usage.of(guest, theirs)
     matching = _Matching(ours, theirs, requesting_user(theirs, their_usage) if keeps_user_apart else None)
@@ -87,7 +89,7 @@ def _used_rows(rows: RowGraph, usage: Usage) -> defaultdict[str, list[TableRow]]
 
 
 class _Matching:
-    """One row of the host for at most one of the guest."""
+    """A one-to-one map from rows of the guest to rows of the host."""
 
     def __init__(self, ours: RowGraph, theirs: RowGraph, apart: TableRow | None) -> None:
         self.hosts: dict[TableRow, TableRow] = {}
@@ -101,7 +103,7 @@ class _Matching:
             self._join(guest, host)
 
     def match_rest(self, rows: list[TableRow]) -> list[TableRow]:
-        """Return those that must be added. A match may enable others, so this goes on until there is no new one."""
+        """Match these rows, and return those that must be added. A match may enable others, so this iterates."""
         for find in (self._namesakes, self._equals, self._peers, self._namesakes):
             known = -1
             while known < len(self.hosts):
@@ -113,7 +115,7 @@ class _Matching:
         return self._without_crowded_out([row for row in rows if row not in self.hosts])
 
     def _without_crowded_out(self, rows: list[TableRow]) -> list[TableRow]:
-        """The namesake of a row may stand for another one already. Then that row and its children are left out."""
+        """Leave out each row, with its children, whose namesake in the host stands for another row already."""
         children = defaultdict(list)
         for row in rows:
             for _, parent in self._theirs.parents(row):
@@ -141,13 +143,16 @@ class _Matching:
                 yield from self._ours.find(row.table, unique.columns, tuple(map(cells.get, unique.columns)))
 
     def _equals(self, row: TableRow) -> Iterator[TableRow]:
-        """A migration or a shared fixture gives both tests the same rows."""
+        """Yield the host's rows that equal this one. A migration or a shared fixture gives both tests the same rows."""
         key = row_key(self._theirs.tables[row.table])
         if row != self._apart:
             yield from (each for each in self._ours.find(row.table, key, self._theirs.values(row, key)) if each == row)
 
     def _peers(self, row: TableRow) -> Iterator[TableRow]:
-        """A session names its user within encoded data, which cannot be translated, so it is always added."""
+        """Yield the host's rows with the same parents, or else the only row of the table.
+
+        A session names its user within encoded data, which cannot be translated, so it is always added.
+        """
         if row == self._apart or row.table in SESSION_TABLES or is_credential(row.table):
             return
         columns = tuple(sorted({column for key, _ in self._theirs.parents(row) for column in key.columns}))
@@ -157,7 +162,10 @@ class _Matching:
             yield from self._ours.of(row.table)
 
     def _cells_as_host(self, row: TableRow) -> dict[str, str | None]:
-        """A reference to a row that stands for none of the host's becomes NULL, which equals nothing."""
+        """Return the cells of a guest's row, with references to the rows of the host.
+
+        A reference to a row that stands for none of the host's becomes NULL, which equals nothing.
+        """
         cells = self._theirs.cells(row)
         for key, parent in self._theirs.parents(row):
             host = self.hosts.get(parent)
@@ -199,7 +207,10 @@ class _Keys:
         self._add(f"{row.table}.{column}", value, self._free_id(row.table, column) if is_taken else value)
 
     def _identifying_columns(self, name: str) -> list[str]:
-        """A session may depend on any text in the row of its user, such as the hash of the password."""
+        """Return the columns to translate.
+
+        A session may depend on any text in the row of its user, such as the hash of the password.
+        """
         table = self._theirs.tables[name]
         unique = {column for key in table.unique_keys for column in key.columns}
         return [

@@ -25,6 +25,8 @@ OWN_LOCKS = "each takes a lock whose name may have an id of its own test"
 
 @dataclass(frozen=True)
 class StagedPair:
+    """Two different requests, on a testbed where both work and conflict."""
+
     testbed: Testbed
     parts: Sequence[ActorPart]
     alone: Sequence[RequestRun]
@@ -35,7 +37,7 @@ class StagedPair:
 
 @contextlib.contextmanager
 def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -> Iterator[StagedPair]:
-    """Raise ``Unstaged`` if there are no such rows."""
+    """Yield the pair on rows where both work and conflict. Raise ``Unstaged`` if there are no such rows."""
     complaints = []
     own_runs = []
     is_one_test = parts[0].replayer.recording.test == parts[1].replayer.recording.test
@@ -89,7 +91,10 @@ def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> StagedPair 
 
 
 def _works_alone(testbed: Testbed, part: ActorPart) -> bool:
-    """On rows of another test, a request may take a branch that cannot be replayed. That only rules out these rows."""
+    """Return whether a request does on these rows what it did in its test.
+
+    On rows of another test, a request may take a branch that cannot be replayed. That only rules out these rows.
+    """
     try:
         return obstacle_of(testbed.run(part), part) is None
     except InternalFailure:

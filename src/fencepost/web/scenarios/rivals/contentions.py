@@ -24,6 +24,8 @@ NOTHING_SHARED = "neither user would read a row that the other one writes"
 
 @dataclass(frozen=True, kw_only=True)
 class Contention:
+    """A way to make a request compete with itself: as a second user, for the last item, or both."""
+
     once: RequestRun
     """The request by itself, on the rows of its test."""
     contended: frozenset[str]
@@ -48,7 +50,7 @@ class Contention:
 
     @property
     def name(self) -> str:
-        """Such as ``two users with product.stock set to 1``."""
+        """A description, such as ``two users with product.stock set to 1``."""
         who = "two users" if self.twin else "one user"
         return f"{who} with {self.scarcity}" if self.scarcity else who
 
@@ -72,6 +74,8 @@ class Contention:
 
 
 class PreparedContention(NamedTuple):
+    """The testbed of a contention, its two actors, and a run of each by itself."""
+
     testbed: Testbed
     parts: Sequence[ActorPart]
     alone: Sequence[RequestRun]
@@ -130,7 +134,7 @@ class UnfitContention(NotExamined):
 
 @contextlib.contextmanager
 def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> Iterator[PreparedContention]:
-    """Raise ``UnfitContention`` unless each of the two requests works by itself."""
+    """Load the rows of a contention. Raise ``UnfitContention`` unless each of the two requests works by itself."""
     rows = RowGraph.before(contention.once)
     if contention.twin and (table := contention.twin.ambiguous_table(rows, Usage.of(contention.once, rows))):
         raise UnfitContention(f"it locks its user, who also owns the shared row of {table} in the test")
@@ -172,7 +176,10 @@ def _works_as_twin(testbed: Testbed, part: ActorPart, contention: Contention, tw
 
 
 def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
-    """The target of a redirect may have the name of the user in it, so compare only the code and the tables."""
+    """Return a run of a request by itself, or raise ``UnfitContention`` if it does not work.
+
+    The target of a redirect may have the name of the user in it, so compare only the code and the tables.
+    """
     run = testbed.run(part)
     who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
     response, usual = run.results[0].response, part.replayer.recording.code
@@ -197,7 +204,10 @@ def _written_as_original(run: RequestRun, twin: Twin) -> str | None:
 
 
 def scarce_column(contention: Contention) -> str | None:
-    """The row and the value may differ in each run of a test, so a regression test names only the column."""
+    """Return the ``table.column`` that a contention has lowered, if any.
+
+    The row and the value may differ in each run of a test, so a regression test names only the column.
+    """
     scarcity = contention.scarcity
     return f"{scarcity.row.table}.{scarcity.column}" if scarcity else None
 

@@ -23,6 +23,8 @@ NodeT = TypeVar("NodeT")
 
 
 class RowGraph:
+    """An immutable set of rows, which are linked by their foreign keys."""
+
     def __init__(self, tables: Mapping[str, Table], contents: Contents) -> None:
         self.tables = tables
         self._contents = contents
@@ -116,7 +118,7 @@ class RowGraph:
 
 
 def reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
-    """The result is an ordered set."""
+    """Return the nodes that can be reached from the roots, as an ordered set."""
     pending = list(roots)
     found: dict[NodeT, None] = {}
     for node in pending:
@@ -132,7 +134,7 @@ def is_spelled(value: str | None, text: str) -> bool:
 
 
 def spellings_of(value: str) -> tuple[str, ...]:
-    """A region quotes a string, and writes a UUID without hyphens."""
+    """Return the ways to write a value. A region quotes a string, and writes a UUID without hyphens."""
     return value, f"'{value}'", value.replace("-", "")
 
 
@@ -143,7 +145,7 @@ class Usage:
     statements: Sequence[Effects]
     inserted: Sequence[TableRow] = ()
     changed: Mapping[TableRow, TableRow | None] = field(default_factory=dict)
-    """For rows of the seed, what has become of them. None if they were deleted."""
+    """The new version of each row of the seed that has changed, or None if it was deleted."""
 
     @classmethod
     def of(cls, run: RequestRun, rows: RowGraph) -> Self:
@@ -160,7 +162,7 @@ class Usage:
 
     @property
     def regions(self) -> list[Region]:
-        """All that it touches, in order."""
+        """All regions that the request touches, in order."""
         return [region for effects in self.statements for region in sorted(effects.regions, key=_region_order)]
 
     @cached_property

@@ -67,24 +67,24 @@ def guess_scarcities(rows: RowGraph, usage: Usage, private: Collection[TableRow]
 
 
 def _steps(rows: RowGraph, old: TableRow, new: TableRow) -> list[_Step]:
-    """A counter may begin as NULL."""
+    """Return what an update does to each number of a row. A counter may begin as NULL."""
     before = _numbers(rows, old)
     return [_Step(old, column, before.get(column, Decimal(0)), after) for column, after in _numbers(rows, new).items()]
 
 
 def _remainder(step: _Step) -> Scarcity:
-    """For a number that falls, like a stock or a balance."""
+    """Return the guess for a number that falls, like a stock or a balance."""
     taken = step.before - step.after
     return Scarcity(step.row, step.column, f"{taken:f}", step.row.table)
 
 
 def _limits_of_counter(rows: RowGraph, usage: Usage, step: _Step) -> Iterator[Scarcity]:
-    """For a number that rises, like the tickets sold."""
+    """Yield the guesses for a number that rises, like the tickets sold."""
     return _limits(rows, usage, step.row, step.after, step.row.table)
 
 
 def _limits_of_children(rows: RowGraph, usage: Usage, private: Collection[TableRow]) -> Iterator[Scarcity]:
-    """For a new row that the request counts with its siblings, like a booking."""
+    """Yield the guesses for a new row that the request counts with its siblings, like a booking."""
     families = defaultdict(list)
     for child in usage.inserted:
         for key, parent in rows.parents(child):

@@ -24,13 +24,15 @@ _ColumnsByValue = Mapping[str, set[str]]
 
 @dataclass(frozen=True)
 class Twin:
+    """A second user: a copy of the test's user and of that user's rows."""
+
     user: TableRow
     originals: frozenset[TableRow]
     """The rows of the test's user. All others are shared."""
     copies: Sequence[TableRow]
     translation: Translation
     swaps: Sequence[Swap] = ()
-    """To try in this order, if the application refuses the twin."""
+    """The translations to try next, in this order, if the application refuses the twin."""
 
     def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
         """Return the tables in which one of the two users would read what the other one writes."""
@@ -127,7 +129,7 @@ def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) 
 
 
 def _can_be_copied(rows: RowGraph, row: TableRow, copied: Collection[TableRow]) -> bool:
-    """There cannot be a second ticket for the same seat."""
+    """Return whether the unique keys allow a copy. There cannot be a second ticket for the same seat."""
     return all(
         not unique.columns
         or None in rows.values(row, unique.columns)
@@ -146,7 +148,10 @@ def _is_bound_to(rows: RowGraph, row: TableRow, unique: UniqueKey, copied: Colle
 
 
 def _renewable_column(rows: RowGraph, table: str, unique: UniqueKey) -> str | None:
-    """Prefer an integer, a string or a UUID, since another digit may make a date invalid."""
+    """Return the column of a unique key that gets a new value.
+
+    Prefer an integer, a string or a UUID, since another digit may make a date invalid.
+    """
     free = set(unique.columns) - rows.references(table)
     columns = [column for column in rows.tables[table].columns if column.name in free and not column.is_computed]
     return min(columns, key=lambda column: column.comparison is None).name if columns else None
@@ -264,13 +269,19 @@ class _Mentions:
         self._written = self._index(usage.written)
 
     def allow_swap(self, value: str) -> bool:
-        """A number occurs anywhere by chance. If a column is named like a reference, it may or may not be this one."""
+        """Return whether a value can be swapped safely.
+
+        A number occurs anywhere by chance. If a column is named like a reference, it may or may not be this one.
+        """
         if value.isdecimal():
             return not any(column.endswith("_id") for column in self._columns(value, self._shared, self._written))
         return self._columns(value, self._own).isdisjoint(self._columns(value, self._shared))
 
     def columns_to_swap(self, value: str) -> set[str]:
-        """The twin's copies of the user's rows have the value already, so their columns stay as they are."""
+        """Return the further columns in which a value must be swapped.
+
+        The twin's copies of the user's rows have the value already, so their columns stay as they are.
+        """
         if value.isdecimal():
             return set()
         return self._columns(value, self._shared, self._written) - self._columns(value, self._own)

@@ -53,7 +53,10 @@ def sessions(rows: RowGraph, usage: Usage) -> list[TableRow]:
 
 
 def presumably_owns(usage: Usage) -> Follows:
-    """Everything but what the user offers to others. A test often lets one user create a product, and then buy it."""
+    """Return the wide guess at what belongs to the user: everything but what the user offers to others.
+
+    A test often lets one user create a product, and then buy it.
+    """
 
     def follows(table: str, key: ForeignKey) -> bool:
         return _is_looked_up_by(usage, table, key) or not any(map(_PROVIDER.search, key.columns))
@@ -62,7 +65,7 @@ def presumably_owns(usage: Usage) -> Follows:
 
 
 def evidently_owns(rows: RowGraph, usage: Usage) -> Follows:
-    """Only what is plainly personal. An event may have an ``owner``, and still be open to everyone."""
+    """Return the narrow guess: only what is plainly personal. An event may have an ``owner``, and be open to all."""
 
     def follows(table: str, key: ForeignKey) -> bool:
         is_personal = is_credential(table) or any(map(_PERSONAL.fullmatch, key.columns))

@@ -42,7 +42,7 @@ class Worklist:
         if not any(contention.twin for contention in self._plan):
             self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
-        """For each scenario that works without scarcity: A followed by B, and B by itself."""
+        """The runs "A, then B" and "B by itself", for each scenario that works without scarcity."""
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._causes = {race.harm.cause for race in races}
@@ -59,7 +59,7 @@ class Worklist:
         self._reasons[contention.competition] = reason
 
     def contentions(self) -> Iterator[Contention]:
-        """Yield those that are worth preparing. That depends on what the earlier ones have shown."""
+        """Yield the contentions that are worth preparing. That depends on what the earlier ones have shown."""
         for contention in self._plan:
             plain = self._plain.get(contention.scenario)
             if contention.contended <= self._settled:
@@ -114,7 +114,10 @@ class Worklist:
         return None
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
-        """If only one request should have written a table, the cause lies in the check that stops the other one."""
+        """Mark the tables that these races have damaged as needing no further race.
+
+        If only one request should have written a table, the cause lies in the check that stops the other one.
+        """
         for race in races:
             if race.harm.is_damage:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
