@@ -123,6 +123,7 @@ class Backlog:
             while not (ready := [each for each in self._open if self._is_ready(each, examiner)]):
                 self._changed.wait()
             chosen = min(ready, key=lambda each: (not each.is_dropped, each.urgency))
+            assert chosen.examiner in (None, examiner), "a job stays with the examiner that has begun it"
             chosen.examiner = examiner
             chosen.is_running = True
             return chosen
@@ -190,6 +191,7 @@ class Backlog:
             self._open_job(job, [branch_of(member.checkpoint) for member in members])
         if self._wait_budget.has_run_out:
             self._make_room()
+        assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
         self._changed.notify_all()
 
     def _new_pairs(self) -> Iterator[Choice]:

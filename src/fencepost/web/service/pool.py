@@ -10,7 +10,7 @@ A line that saves a whole row conflicts with every other writer of that table, a
 
 Invariants
 ----------
-- The choice depends only on the order in which the requests are added.
+- The choice depends only on the order in which the requests are added, and on their sizes in memory.
 - Two endpoints are paired at most once.
 - Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
 - Each pair with a conflict is chosen, or is counted in ``left_out``, or is another one of the same saving line.
@@ -152,6 +152,8 @@ class Pool:
 
     def _take(self, chosen: list[tuple[Choice, Conflict]]) -> Iterator[Choice]:
         for choice, conflict in chosen:
+            assert _pair(choice) not in self._taken, "two endpoints are paired at most once"
+            assert not all(member.recording.is_partner for member in choice), "two partners have no conflict"
             self._turns[conflict] += 1
             self._taken.add(_pair(choice))
             yield choice

@@ -66,6 +66,7 @@ def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool) -> Ali
         keys.translate(guest_row, host_row)
     for row in added:
         keys.renew(row)
+    assert changed.isdisjoint(keys.translation), "no column is translated that a request changes"
     translation = with_references(theirs, keys.translation)
     rows = ours.with_added([theirs.translated(row, translation) for row in added])
     differing = {column: values for column, values in translation.items() if list(values) != list(values.values())}
