@@ -27,7 +27,13 @@ from fencepost.web.execution.preparation import (
 )
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import RequestRun, Testbed
-from fencepost.web.explanation.diagnostics import explain_crash, explain_early_start, explain_race, with_note_on_rows
+from fencepost.web.explanation.diagnostics import (
+    explain_crash,
+    explain_early_start,
+    explain_race,
+    with_note_on_rows,
+    with_notes_on_contention,
+)
 from fencepost.web.explanation.regression_tests.writer import Participants, RegressionTestWriter
 from fencepost.web.scenarios.crashes import explore_crashes
 from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
@@ -190,7 +196,7 @@ class Examination:
         for race in races:
             finding = explain_race(race, scenario, participants.parts)
             if participants.contention:
-                finding = participants.contention.annotated(finding)
+                finding = with_notes_on_contention(finding, participants.contention)
             if participants.is_aligned:
                 finding = with_note_on_rows(finding, participants.parts, participants.origin)
             self._results.findings.append(self._tests.for_race(finding, race, participants))

@@ -46,6 +46,7 @@ from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence,
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
 from fencepost.web.scenarios.races import HarmfulRace
+from fencepost.web.scenarios.rivals.contentions import Contention
 from fencepost.web.triage.failures import failure_of
 from fencepost.web.triage.harm import Harm
 
@@ -169,6 +170,16 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
         help=advice_for_early_start(recording.orm),
     )
     return _finding(harm, Scenario.EARLY_START, [recording], diagnostic, [run, *race.baseline.serial])
+
+
+def with_notes_on_contention(finding: Finding, contention: Contention) -> Finding:
+    """Say how the rows differ from those of the test."""
+    notes = list(finding.diagnostic.notes)
+    if contention.twin:
+        notes.append("user B is a copy of the test's user")
+    if contention.scarcity:
+        notes.append(f"this ran with {contention.scarcity}, so that there is enough for only one request")
+    return replace(finding, contention=contention.name, diagnostic=replace(finding.diagnostic, notes=notes))
 
 
 def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replayer) -> Finding:

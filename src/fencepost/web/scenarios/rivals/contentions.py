@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Competition
 from fencepost.web.execution.actors import ActorPart
@@ -62,15 +62,6 @@ class Contention:
         if self.scarcity:
             rows = rows.with_value(self.scarcity.row, self.scarcity.column, self.scarcity.value)
         return rows
-
-    def annotated(self, finding: Finding) -> Finding:
-        """Say how the rows differ from those of the test."""
-        notes = list(finding.diagnostic.notes)
-        if self.twin:
-            notes.append("user B is a copy of the test's user")
-        if self.scarcity:
-            notes.append(f"this ran with {self.scarcity}, so that there is enough for only one request")
-        return replace(finding, contention=self.name, diagnostic=replace(finding.diagnostic, notes=notes))
 
 
 class PreparedContention(NamedTuple):
