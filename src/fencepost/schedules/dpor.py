@@ -9,7 +9,7 @@ Aronis, Jonsson and Sagonas, 2014).
 Each state on the current path has two sets. ``backtrack`` has the actors that must be tried there. ``sleep`` has those
 whose next step has been explored, there or in an earlier state with only commuting steps in between.
 
-``Search`` gives this algorithm half of its budget. If that is not enough, ``bounding`` takes over, and tries the
+``Search`` gives this algorithm a part of its budget. If that is not enough, ``bounding`` takes over, and tries the
 schedules with the fewest preemptions first. Both keep only the current path, so their memory does not grow with the
 number of schedules.
 

@@ -27,8 +27,8 @@ from fencepost.model.explore import Scenario
 
 ItemT = TypeVar("ItemT")
 
-TRIALS_PER_CHECK = 400
-OPERATIONS_WITH_FULL_BUDGET = 6
+TRIALS_PER_CHECK = 400  # a few seconds on local files
+OPERATIONS_WITH_FULL_BUDGET = 6  # the operations of a larger file share the budget of so many
 MAX_POINTS = 500  # each trial repeats the call up to its point, so the work grows with the square of their number
 
 

@@ -15,7 +15,8 @@ from fencepost.model.base import WAIT, Call
 from fencepost.storage.parts import Part, PartKind
 
 MAX_EXPERIMENTS_PER_STEP = 8
-MAX_FURTHER_EXPERIMENTS = 12  # for each suspect part
+MAX_SUSPECT_PARTS = 8  # that get further experiments; a store may have a file for each key
+MAX_FURTHER_EXPERIMENTS = 12  # for each of those
 MAX_NAMED_PARTS = 3
 
 _AUXILIARY_NAME = re.compile(
@@ -49,7 +50,7 @@ def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Pa
                 observed.add(part)
             elif not _is_auxiliary(part, step):
                 suspects.setdefault(step.call.function, set()).add(part)
-    for part in sorted(set().union(*suspects.values()) - observed)[:MAX_EXPERIMENTS_PER_STEP]:
+    for part in sorted(set().union(*suspects.values()) - observed)[:MAX_SUSPECT_PARTS]:
         if any(_is_observed(target, model, step, part) for step in _changes_in_rich_states(model, part)):
             observed.add(part)
     return {name: sorted(parts - observed) for name, parts in sorted(suspects.items()) if parts - observed}

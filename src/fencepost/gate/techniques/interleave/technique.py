@@ -118,11 +118,11 @@ class _Stages:
         """Race the essential pairs in any case, and then the others within a budget."""
         end = self._end_of_stage(explorer, SCHEDULES_OF_PAIRS)
         explored: list[Race] = []
-        for race in _new(self._essential_pairs(), explored):
+        for race in _unseen(self._essential_pairs(), explored):
             explorer.explore(race, self._one_preemption)
         conflicts = round_robin(races.conflicts() for races in self._prepared)
         pairs = round_robin(races.pairs() for races in self._prepared)
-        _explore_until(explorer, end, _new(chain(conflicts, pairs), explored), self._one_preemption)
+        _explore_until(explorer, end, _unseen(chain(conflicts, pairs), explored), self._one_preemption)
 
     def _essential_pairs(self) -> Iterator[Race]:
         """Yield each outcome with each operation, each behavior with all its conflicts, and each scenario once."""
@@ -202,7 +202,7 @@ class _Stages:
         return [races for races in self._prepared if digest(races.scenario) in explorer.overtaken]
 
 
-def _new(races: Iterable[Race], seen: list[Race]) -> Iterator[Race]:
+def _unseen(races: Iterable[Race], seen: list[Race]) -> Iterator[Race]:
     """Yield the races that are not in ``seen``, and add them to it."""
     for race in races:
         if race not in seen:

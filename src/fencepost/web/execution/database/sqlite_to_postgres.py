@@ -29,7 +29,7 @@ _TYPES = {
     "REAL|FLOA|DOUB": "double precision",
     "NUMERIC|DECIMAL": "numeric",
 }
-"""By a part of the declared type, as in SQLite's own rules. The first match counts, and the default is text."""
+"""PostgreSQL's types, by a part of the declared type, as in SQLite. The first match counts; the default is text."""
 _INTEGERS = ("smallint", "integer", "bigint")
 
 
