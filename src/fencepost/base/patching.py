@@ -1,4 +1,4 @@
-"""Reversible monkeypatches: every patch is installed by a context manager and undone at its end."""
+"""Audit hooks that can be removed, and stand-ins for builtins. ``program.attributes`` has the patches themselves."""
 
 import functools
 import sys
@@ -8,36 +8,6 @@ from typing import Any, TypeVar, cast
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 AuditHook = Callable[[str, tuple[Any, ...]], None]
-
-
-class patched:  # noqa: N801 - named like a function, as `contextlib.suppress` is
-    """Set an existing attribute of an object, a class or a module for the duration of a ``with`` block.
-
-    This is a class because it is entered for every call under test, and a generator would cost twice as much.
-    """
-
-    __slots__ = ("_name", "_original", "_owner", "_shadows", "_value")
-
-    def __init__(self, owner: object, name: str, value: object) -> None:
-        self._owner = owner
-        self._name = name
-        self._value = value
-        self._original: object = None
-        self._shadows = False  # whether the patch hides an inherited attribute, rather than replacing the owner's
-
-    def __enter__(self) -> None:
-        namespace = getattr(self._owner, "__dict__", {})
-        was_own = self._name in namespace
-        # `getattr` would unwrap a `staticmethod` or a `classmethod`, so read the namespace itself where possible.
-        self._original = namespace[self._name] if was_own else getattr(self._owner, self._name)
-        setattr(self._owner, self._name, self._value)
-        self._shadows = not was_own and self._name in namespace
-
-    def __exit__(self, *_: object) -> None:
-        if self._shadows:
-            delattr(self._owner, self._name)
-        else:
-            setattr(self._owner, self._name, self._original)
 
 
 def like_builtin(replacement: FunctionT) -> FunctionT:

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.base.private import Library
+from fencepost.program.attributes import patch_permanently
 
 PYTEST = Library("pytest", "pytest")
 
@@ -38,4 +39,4 @@ def replaced_attributes(patcher: pytest.MonkeyPatch) -> list[tuple[Any, str, Any
 
 def suppress_interrupt_banner(reporter: Any) -> None:
     """This is not checked: after a rename the banner is back, which is no reason to lose a verdict."""
-    reporter._report_keyboardinterrupt = lambda: None  # noqa: SLF001 - no option or hook turns it off
+    patch_permanently(reporter, "_report_keyboardinterrupt", lambda: None, create=True)  # no option turns it off

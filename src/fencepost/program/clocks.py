@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.sqlite_patch import patch_sqlite
 
 # SQLite evaluates each of these keywords by calling a function of the same name. That function takes no time argument,
@@ -56,7 +57,7 @@ class StoppedClock:
         self.patches = contextlib.ExitStack()
         self.traveller = self.patches.enter_context(time_machine.travel(self.started, tick=False))
         self.patches.enter_context(patch_sqlite(Connection))
-        time.sleep = self.traveller.shift  # type: ignore[assignment]
+        patch_permanently(time, "sleep", self.traveller.shift)
 
     def stamp_changed_files(self) -> None:
         for path in Path().rglob("*"):

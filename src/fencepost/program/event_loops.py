@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine
 from concurrent import futures
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.idle import IDLE_POLL_S, real_sleep
 
 AsyncCall = Callable[[], Coroutine[Any, Any, object]]
@@ -81,5 +82,5 @@ def delay_results(loop: Any, pause_s: float) -> None:
             return loop.create_task(asyncio.wait_for(future, None))
         return future
 
-    selector.select = select_when_idle
-    loop.run_in_executor = run_in_executor
+    patch_permanently(selector, "select", select_when_idle)
+    patch_permanently(loop, "run_in_executor", run_in_executor)

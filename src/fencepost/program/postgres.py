@@ -20,7 +20,7 @@ from typing import Any
 import psycopg
 
 from fencepost.program import postgres_admin
-from fencepost.program.attributes import patched_attribute
+from fencepost.program.attributes import patched
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 
 _URL = "postgresql:///queue"
@@ -84,7 +84,7 @@ def _at_request(call: Callable[[], object], number: int, action: Callable[[Any],
     with contextlib.ExitStack() as stack:
         for owner, method in methods:
             replacement = functools.partialmethod(send, method, getattr(owner, method))
-            stack.enter_context(patched_attribute(owner, method, replacement))
+            stack.enter_context(patched(owner, method, replacement))
         stack.callback(time.sleep, _SERVER_FINISHES_S)
         call()
 

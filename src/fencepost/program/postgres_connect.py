@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
-from fencepost.program.attributes import patched_attribute
+from fencepost.program.attributes import patched
 from fencepost.program.imports import when_imported
 
 LIBPQ_VARIABLES = {
@@ -106,9 +106,9 @@ def patch_psycopg(hook: ConnectHook, psycopg: Any) -> Iterator[None]:
         return await original_async(cls, conninfo, **options | overrides(conninfo, options))
 
     with (
-        patched_attribute(psycopg.Connection, "connect", classmethod(connect)),
-        patched_attribute(psycopg.AsyncConnection, "connect", classmethod(connect_async)),
-        patched_attribute(psycopg, "connect", psycopg.Connection.connect),  # this alias would still call the original
+        patched(psycopg.Connection, "connect", classmethod(connect)),
+        patched(psycopg.AsyncConnection, "connect", classmethod(connect_async)),
+        patched(psycopg, "connect", psycopg.Connection.connect),  # this alias would still call the original
     ):
         yield
 
@@ -121,7 +121,7 @@ def patch_psycopg2(hook: ConnectHook, psycopg2: Any) -> AbstractContextManager[N
             dsn = psycopg2.extensions.make_dsn(dsn, **overrides)
         return original(dsn, *arguments, **options)
 
-    return patched_attribute(psycopg2, "_connect", connect)
+    return patched(psycopg2, "_connect", connect)
 
 
 def patch_asyncpg(hook: ConnectHook, connect_utils: Any) -> AbstractContextManager[None]:
@@ -139,7 +139,7 @@ def patch_asyncpg(hook: ConnectHook, connect_utils: Any) -> AbstractContextManag
                 params = params._replace(password=detour.password or None)
         return await original(addr=addr, params=params, **options)
 
-    return patched_attribute(connect_utils, "_connect_addr", connect)
+    return patched(connect_utils, "_connect_addr", connect)
 
 
 def patch_pg8000(hook: ConnectHook, core: Any) -> AbstractContextManager[None]:
@@ -160,7 +160,7 @@ def patch_pg8000(hook: ConnectHook, core: Any) -> AbstractContextManager[None]:
                 given["password"] = detour.password or None
         original(*call.args, **call.kwargs)
 
-    return patched_attribute(core.CoreConnection, "__init__", connect)
+    return patched(core.CoreConnection, "__init__", connect)
 
 
 def pg8000_destination(given: Mapping[str, Any]) -> Destination:

@@ -8,7 +8,7 @@ import itertools
 import time
 from collections.abc import Callable, Iterator
 
-from fencepost.program.attributes import patched_attribute
+from fencepost.program.attributes import patched
 from fencepost.program.postgres_admin import limit_lock_waits, other_sessions, plan_for_small_tables, while_read
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.program.postgres_numbering import commits_automatically, completes_statement, is_statement
@@ -87,7 +87,7 @@ def statements(reach: Callable[[str], None]) -> contextlib.AbstractContextManage
 
 def automatic_commits(reach: Callable[[str], None]) -> contextlib.AbstractContextManager[None]:
     """For ``in_turns``, watch the moments at which a statement in autocommit mode is about to commit."""
-    return patched_attribute(STATEMENT_HOOKS, "before_commit", lambda: reach(COMMIT))
+    return patched(STATEMENT_HOOKS, "before_commit", lambda: reach(COMMIT))
 
 
 def at_statement(call: Callable[[], object], number: int, action: Callable[[ProxySession], object]) -> None:

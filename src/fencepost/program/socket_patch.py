@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, NamedTuple
 
-from fencepost.program.attributes import patched_attribute
+from fencepost.program.attributes import patched
 from fencepost.program.resp import split_commands
 
 RESULT_TIMEOUT_S = 5  # a blocking command may never have a result
@@ -65,9 +65,9 @@ def intercept_packets(hook: Callable[[Packet], bool]) -> Iterator[None]:
         return connection.send(b"".join(buffers))
 
     with (
-        patched_attribute(socket.socket, "send", intercepted(original_send)),
-        patched_attribute(socket.socket, "sendall", intercepted(socket.socket.sendall)),
-        patched_attribute(socket.socket, "sendmsg", sendmsg),  # asyncio uses it from Python 3.12 on
+        patched(socket.socket, "send", intercepted(original_send)),
+        patched(socket.socket, "sendall", intercepted(socket.socket.sendall)),
+        patched(socket.socket, "sendmsg", sendmsg),  # asyncio uses it from Python 3.12 on
     ):
         yield
 

@@ -6,6 +6,8 @@ import sqlite3
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.program.attributes import patched
+
 # The index of `factory` among the positional parameters of `sqlite3.connect`.
 FACTORY_POSITION = 5
 
@@ -31,8 +33,7 @@ def patch_sqlite(
     with contextlib.ExitStack() as stack:
         for module in (sqlite3, sqlite3.dbapi2):  # SQLAlchemy and Django use the second
             for name, replacement in replacements.items():
-                stack.callback(setattr, module, name, getattr(module, name))
-                setattr(module, name, replacement)
+                stack.enter_context(patched(module, name, replacement))
         yield
 
 

@@ -5,7 +5,6 @@ every process of a worker has failpoints, whether it is started by a console scr
 """
 
 import contextlib
-import ctypes
 import functools
 import importlib.util
 import inspect
@@ -17,6 +16,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
+from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.program.effects import stub_effects
 from fencepost.program.inside import abort_worker, report_jobs
 from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, Board
@@ -107,7 +107,7 @@ def shifted_time_of_day(board: Board) -> Iterator[None]:
 
     with time_machine.travel(0) as traveller:
         # time-machine has no API for an offset that changes by itself, so replace the method that all its clocks read.
-        traveller.time_ns = time_ns  # type: ignore[method-assign]
+        patch_permanently(traveller, "time_ns", time_ns)
         yield
 
 
@@ -118,11 +118,3 @@ def abort_worker_on_error() -> Iterator[None]:
         yield
     except Exception as error:  # noqa: BLE001 - the check file can raise anything
         abort_worker(f"{type(error).__name__}: {error}")
-
-
-def hold_until_exit(context: AbstractContextManager[object]) -> None:
-    """Enter a context, and stay in it for the life of the process."""
-    context.__enter__()
-    # Leak a reference. Collecting a generator-based context manager would undo its patches: at once if nothing
-    # refers to it, or else at interpreter shutdown, while the worker's finalizers are still running.
-    ctypes.pythonapi.Py_IncRef(ctypes.py_object(context))

@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.patching import patched
 from fencepost.base.text import add_secret
+from fencepost.program.attributes import patched
 from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.sqlite import sqlite_database

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from types import ModuleType
 from typing import Any
 
-from fencepost.base.patching import audit_hook, patched
+from fencepost.base.patching import audit_hook
+from fencepost.program.attributes import patched
 from fencepost.program.imports import when_imported
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Gap

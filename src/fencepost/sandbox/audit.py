@@ -12,6 +12,7 @@ from typing import Any, NoReturn
 
 from fencepost.base.heap import instances_of
 from fencepost.base.host.processes import process_tree
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.file_patch import ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.sandbox import kernel
@@ -93,8 +94,8 @@ class Sandbox:
     def _complete_audit_events(self) -> None:
         """The event of ``os.open`` lacks its ``dir_fd``, and ``multiprocessing`` starts a process without any."""
         if os.open is posix.open:
-            os.open = open_by_full_path
-        _posixsubprocess.fork_exec = lambda *_: self._block("starts a process")
+            patch_permanently(os, "open", open_by_full_path)
+        patch_permanently(_posixsubprocess, "fork_exec", lambda *_: self._block("starts a process"))
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event == "open":

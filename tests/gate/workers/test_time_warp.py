@@ -22,7 +22,7 @@ import asyncio, os, pathlib, pickle, queue, select, signal, socket, subprocess, 
 from contextlib import suppress
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy
-from fencepost.program.worker_startup import hold_until_exit
+from fencepost.program.attributes import hold_until_exit
 from fencepost.gate.workers.time_warp import TimeWarp
 from fencepost.gate.workers.warped_waits import follow_time_warp
 

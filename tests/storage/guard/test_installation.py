@@ -17,7 +17,7 @@ import psycopg2
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.program.imports import when_imported
 from fencepost.storage.guard import environment, installed
 from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL

@@ -20,6 +20,7 @@ import psutil
 
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
 from fencepost.gate.runner.recorder import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.processes import signal_process_tree
 from fencepost.program.worker_script import exit_on_termination
 
@@ -97,7 +98,7 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
         recorder.record_uncaught(error)
 
     # The steps stay plain Python, so their outcomes are taken from what they print. Only the fork gets these patches.
-    builtins.print = print_and_record
+    patch_permanently(builtins, "print", print_and_record)
     namespace["repr"] = Repr
     on_uncaught_error(show_and_record)
     return recorder

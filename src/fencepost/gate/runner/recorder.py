@@ -5,7 +5,6 @@ appended to a log, as a value rather than as text, so that it can be compared wi
 """
 
 import builtins
-import contextlib
 import json
 import os
 import runpy
@@ -23,6 +22,7 @@ from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, P
 from fencepost.model.base import LOCKED
 from fencepost.model.generated import masked
 from fencepost.program import versions
+from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.storage import guard
 from fencepost.storage.busy import is_busy
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
@@ -33,8 +33,6 @@ VARIABLE = "FENCEPOST_RECORDER"
 FINISHED = "finished"
 """The line of the log that says that the program has reached its end, or has raised an exception."""
 LEFTOVER_THREAD_S = 4  # a call that a tool has paused resumes within this time, and may still print its outcome
-
-_patches = contextlib.ExitStack()  # never closed: threads of the code under test may outlive the program
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -150,11 +148,11 @@ def install() -> Recorder:
     if recording.storage_url and not recording.owns_server:
         _confine_to_borrowed_database(ServerURL.parse(recording.storage_url))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the runner ignores it, and a new process inherits that
-    builtins.print = recorder.print
+    patch_permanently(builtins, "print", recorder.print)
     on_uncaught_error(recorder.record_uncaught)
     # A reproducer for two versions of a library starts further interpreters, which need all this as well.
     startup = "import fencepost.gate.runner.recorder as _recorder; _recorder.install(); repr = _recorder.Repr"
-    versions.INTERPRETER_LOOP = f"{startup}\n{versions.INTERPRETER_LOOP}"
+    patch_permanently(versions, "INTERPRETER_LOOP", f"{startup}\n{versions.INTERPRETER_LOOP}")
     return recorder
 
 
@@ -169,7 +167,7 @@ def _confine_to_borrowed_database(url: ServerURL) -> None:
     if url.kind is ServerKind.REDIS:
         interceptor = RedisInterceptor()
         interceptor.server = WatchedServer(url.endpoint, Confinement(url).confine)
-        _patches.enter_context(interceptor.installed())
+        hold_until_exit(interceptor.installed())  # threads of the code under test may outlive the program
 
 
 def main(program: str) -> NoReturn:

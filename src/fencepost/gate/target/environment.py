@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fencepost.base.patching import patched
 from fencepost.gate.target.source import Source
+from fencepost.program.attributes import hold_until_exit, patched
 from fencepost.storage.base import Storage
 from fencepost.storage.files.storage import FileStorage
 from fencepost.storage.guard import environment as variables
@@ -20,9 +20,6 @@ from fencepost.storage.scratch import scratch_directory
 
 STORAGE_DIRECTORY = "storage"
 """The name of the directory, within a scratch directory, that belongs to the code under test."""
-
-_permanent_patches: list[contextlib.ExitStack] = []
-"""Keeps the patches alive. Otherwise the garbage collector would finalize their context managers and undo them."""
 
 
 @dataclass(frozen=True)
@@ -54,7 +51,7 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
     """
     patches = contextlib.ExitStack()
     if not undo_patches:
-        _permanent_patches.append(patches)
+        hold_until_exit(patches)
     instruments = Instruments()
     try:
         patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from types import CodeType
 
-from fencepost.base.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin
+from fencepost.program.attributes import patched
 
 _Site = tuple[CodeType, int]
 

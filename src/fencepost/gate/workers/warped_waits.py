@@ -15,8 +15,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.base.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin
 from fencepost.gate.workers.time_warp import Source, TimeWarp
+from fencepost.program.attributes import patched
 from fencepost.program.postgres_proxy import OPEN_PROXIES, PROXY_THREAD_NAME
 from fencepost.program.worker_protocol import DEPLOYMENT_SOCKET, DEPLOYMENT_VARIABLE
 

@@ -12,7 +12,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.base.patching import audit_hook, like_builtin, patched
+from fencepost.base.patching import audit_hook, like_builtin
+from fencepost.program.attributes import patched
 from fencepost.program.file_patch import ignoring_files
 from fencepost.storage.files.trace import record_stat
 from fencepost.storage.interception.base import Interceptor

@@ -8,7 +8,7 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.base.notices import Topic, post
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.program.imports import when_imported
 from fencepost.program.postgres_connect import Destination, Detour, intercept_connects
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind

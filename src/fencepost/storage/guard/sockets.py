@@ -18,7 +18,8 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from fencepost.base.patching import audit_hook, patched
+from fencepost.base.patching import audit_hook
+from fencepost.program.attributes import patched
 from fencepost.program.postgres_proxy import PROXY_THREAD_NAME, PostgresProxy
 from fencepost.storage.guard import handshakes
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind

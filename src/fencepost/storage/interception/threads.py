@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import bind_listener, current_listener
 
@@ -51,4 +51,4 @@ def _inherit_listener(thread: threading.Thread) -> None:
         bind_listener(listener)
         real_run()
 
-    thread.run = run  # type: ignore[method-assign]  # on the instance, because subclasses override `run`
+    patch_permanently(thread, "run", run)  # on the instance, because subclasses override `run`

@@ -16,9 +16,9 @@ from time import monotonic_ns
 from typing import Protocol
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.patching import patched
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import CallTrace, Statement
+from fencepost.program.attributes import patched
 from fencepost.program.moments import PYTHON_DRIVER_WAITS
 from fencepost.program.postgres_address import server_address
 from fencepost.program.postgres_exchange import Exchange

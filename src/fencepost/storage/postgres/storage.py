@@ -13,8 +13,8 @@ import psycopg
 from psycopg import sql
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.patching import patched
 from fencepost.program import postgres_faults as reproducer_tools
+from fencepost.program.attributes import patched
 from fencepost.program.postgres_admin import lock_all_tables, relation_names
 from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, Self, cast
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.program.sqlite_patch import patch_sqlite
 from fencepost.storage.sqlite.connections import (
     LEGACY_TRANSACTION_CONTROL,

@@ -18,7 +18,8 @@ from datetime import UTC, datetime
 from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import call_stack
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.interception.base import Interceptor
@@ -186,7 +187,7 @@ class VirtualClock(Interceptor):
 
         # time_machine's own `tick=True` starts at the first reading, which is different in each process. So override
         # the method that all of its clocks read. The override ends with the traveller.
-        traveller.time_ns = running_ns
+        patch_permanently(traveller, "time_ns", running_ns)
 
     def skipping_sleeps(
         self, longest_s: float, *, is_operation: bool = True, on_endless_wait: Callable[[], object] | None = None
@@ -223,7 +224,7 @@ class VirtualClock(Interceptor):
             return real_call_later(loop, delay, callback, *args, **kwargs)
 
         with contextlib.suppress(AttributeError):  # the methods of uvloop's loop are read-only
-            loop.call_later = call_later  # type: ignore[method-assign, assignment]
+            patch_permanently(loop, "call_later", call_later)
 
     def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> Sleep:
         report_blocked()  # a call that sleeps is usually about to retry a lock

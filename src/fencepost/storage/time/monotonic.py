@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
 
 if TYPE_CHECKING:
@@ -79,6 +80,6 @@ def advance_loop_time(loop: "asyncio.AbstractEventLoop", seconds: float) -> None
         return
     private: Any = loop  # asyncio has no API for any of this
     private.fencepost_lead_s = getattr(loop, "fencepost_lead_s", 0) + seconds
-    private.time = lambda: time.monotonic() + private.fencepost_lead_s
+    patch_permanently(private, "time", lambda: time.monotonic() + private.fencepost_lead_s)
     for timer in private._scheduled:  # noqa: SLF001
         timer._when += seconds  # noqa: SLF001

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from fencepost.base.private import Library
+from fencepost.program.attributes import patch_permanently
 
 # ruff: noqa: SLF001 - that is what this module is for
 
@@ -83,7 +84,7 @@ def wrap_delete(wrap: Wrap) -> None:
 
 
 def _wrap(owner: type, name: str, wrap: Wrap) -> None:
-    setattr(owner, name, wrap(SQLALCHEMY.get(owner, name)))
+    patch_permanently(owner, name, wrap(SQLALCHEMY.get(owner, name)))
 
 
 def is_connected(connection: Any) -> bool:

@@ -3,12 +3,12 @@
 import functools
 import importlib
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 from fencepost.web.adapters import django_private, sqlalchemy_private
 
@@ -67,18 +67,23 @@ def request_stack() -> CallStack:
 
 def tracking_awaits() -> patched:
     """Return a context in which ``request_stack`` leads from a thread of asgiref to the coroutine that awaits it."""
+    return passing_to_threads(_awaiting_stack, request_stack)
+
+
+def passing_to_threads(variable: ContextVar[Any], compute: Callable[[], object]) -> patched:
+    """Return a context in which ``sync_to_async`` first sets a variable, which asgiref then copies to its thread."""
     adapters = importlib.import_module("asgiref.sync").SyncToAsync
     call = adapters.__call__
 
     @functools.wraps(call)
-    async def tracking(adapter: Any, /, *arguments: Any, **options: Any) -> Any:
-        token = _awaiting_stack.set(request_stack())
+    async def passing(adapter: Any, /, *arguments: Any, **options: Any) -> Any:
+        token = variable.set(compute())
         try:
             return await call(adapter, *arguments, **options)
         finally:
-            _awaiting_stack.reset(token)
+            variable.reset(token)
 
-    return patched(adapters, "__call__", tracking)
+    return patched(adapters, "__call__", passing)
 
 
 def _frames() -> Iterator[FrameType]:

@@ -10,7 +10,7 @@ from multiprocessing.pool import ThreadPool
 from typing import Any, Generic, TypeVar
 from weakref import WeakKeyDictionary
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 
 OriginT = TypeVar("OriginT")
 

@@ -16,6 +16,7 @@ from types import BuiltinFunctionType, SimpleNamespace
 from typing import Any, NoReturn, Protocol
 
 from fencepost.base.heap import instances_of
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES
@@ -63,7 +64,8 @@ class _DjangoCaches:
 
     def share(self, request_time: float) -> None:
         locmem = _django_backend("locmem")
-        locmem.time = _django_backend("base").time = SimpleNamespace(time=lambda: request_time)
+        for module in (locmem, _django_backend("base")):
+            patch_permanently(module, "time", SimpleNamespace(time=lambda: request_time))
         _share_operations(locmem.LocMemCache, _DJANGO_OPERATIONS, self, self._link)
         for alias in self._caches:
             existing = django_private.existing_connection(self._caches, alias)
@@ -71,7 +73,9 @@ class _DjangoCaches:
                 existing.__class__ = type(replacement)
                 existing.__dict__ = vars(replacement)
         create_connection = self._caches.create_connection
-        self._caches.create_connection = lambda alias: self._stand_in(alias) or create_connection(alias)
+        patch_permanently(
+            self._caches, "create_connection", lambda alias: self._stand_in(alias) or create_connection(alias)
+        )
 
     def location(self, cache: Any) -> str:
         return django_private.cache_location(cache)
@@ -113,7 +117,7 @@ class _CachelibCaches:
         cachelib_private.check(in_memory)
         module: Any = sys.modules[in_memory.__module__]
         now = module.time() if _is_stubbed(module.time) else request_time
-        module.time = lambda: now
+        patch_permanently(module, "time", lambda: now)
         _share_operations(in_memory, _CACHELIB_OPERATIONS, self, self._link)
         for cache in instances_of(cachelib.BaseCache):
             self._existing[id(cache)] = cache
@@ -158,7 +162,7 @@ def _stand_in_class(backend: type, in_memory: type, interface: str, link: Link) 
 
 def _share_operations(backend: type, names: Iterable[str], memory: _Memory, link: Link) -> None:
     for name in names:
-        setattr(backend, name, _shared(name, getattr(backend, name), memory, link))
+        patch_permanently(backend, name, _shared(name, getattr(backend, name), memory, link))
 
 
 def _shared(name: str, operation: Callable[..., Any], memory: _Memory, link: Link) -> Callable[..., Any]:

@@ -12,7 +12,8 @@ from typing import Any
 
 import time_machine
 
-from fencepost.base.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Sleeping
 
@@ -54,5 +55,5 @@ def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
         is_polling = link.ask(Sleeping())
         return await real_sleep(0 if is_polling else delay, result)
 
-    time_module.sleep = like_builtin(skip_sleep)
-    asyncio.sleep = sleep_unless_polling
+    patch_permanently(time_module, "sleep", like_builtin(skip_sleep))
+    patch_permanently(asyncio, "sleep", sleep_unless_polling)

@@ -6,6 +6,8 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
+
 MIN_BCRYPT_ROUNDS = 4
 
 RESULTS: dict[str, object] = {}
@@ -23,12 +25,13 @@ _HASHES = (
 def remember_hashes() -> None:
     for module, name in _HASHES:
         if function := getattr(sys.modules.get(module), name, None):
-            setattr(sys.modules[module], name, _remembering(name, function))
+            patch_permanently(sys.modules[module], name, _remembering(name, function))
     # With a random salt, no call would ever be repeated.
     if hashers := sys.modules.get("django.contrib.auth.hashers"):
-        hashers.BasePasswordHasher.salt = _constant(hashers.BasePasswordHasher.salt, hashers.BasePasswordHasher())
+        hasher = hashers.BasePasswordHasher
+        patch_permanently(hasher, "salt", _constant(hasher.salt, hasher()))
     if bcrypt := sys.modules.get("bcrypt"):
-        vars(bcrypt)["gensalt"] = _constant(bcrypt.gensalt, MIN_BCRYPT_ROUNDS)
+        patch_permanently(bcrypt, "gensalt", _constant(bcrypt.gensalt, MIN_BCRYPT_ROUNDS))
 
 
 def _remembering(name: str, function: Callable[..., Any]) -> Callable[..., Any]:

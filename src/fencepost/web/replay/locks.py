@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
@@ -50,8 +51,11 @@ def _share_huey_locks(link: Link, module: Any) -> None:
         acquire(lock)
         return lock
 
-    locks = module.TaskLock
-    locks.__enter__ = enter
-    locks.acquire = acquire
-    locks.__exit__ = locks.clear = locks.release = release
-    locks.is_locked = locks.locked = lambda lock: look("is_locked", lock)[1]
+    def is_locked(lock: Any) -> bool:
+        return look("is_locked", lock)[1]
+
+    patch_permanently(module.TaskLock, "__enter__", enter)
+    patch_permanently(module.TaskLock, "__exit__", release)
+    others = {"acquire": acquire, "clear": release, "release": release, "is_locked": is_locked, "locked": is_locked}
+    for name, method in others.items():
+        patch_permanently(module.TaskLock, name, method, create=True)  # older releases lack it

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterable
 from types import BuiltinFunctionType
 from typing import Any
 
-from fencepost.base.patching import patched
 from fencepost.base.private import Library
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES, InitialKeys, RedisKey, commands_for
 from fencepost.web.replay.effects.reporter import on_import
@@ -50,14 +50,14 @@ class FakeServers:
         self._read: list[object] = []
 
     def bypass(self, fakeredis: Any) -> None:
-        """Remove the methods with which its connections talk to a fake server. One class of ours keeps them."""
+        """Skip the methods with which its connections talk to a fake server. One class of ours keeps them."""
         self._fakeredis = fakeredis
         connection = fakeredis.FakeRedis(server=fakeredis.FakeServer()).connection_pool.connection_class
         methods = {name: getattr(connection, name) for name in _TRANSPORT_METHODS}
         for each in _connection_classes():
             for name in _TRANSPORT_METHODS:
                 if name in vars(each):
-                    delattr(each, name)
+                    patch_permanently(each, name, _inherited(each, name))
         self._own_connection = type(connection.__name__, (connection,), methods)
 
     def new_keys_of(self, connection: Any) -> InitialKeys:
@@ -80,6 +80,15 @@ class FakeServers:
         return keys
 
 
+def _inherited(owner: Any, name: str) -> Callable[..., Any]:
+    """Return a method that only calls the one which it overrides."""
+
+    def inherited(connection: Any, /, *arguments: Any, **options: Any) -> Any:
+        return getattr(super(owner, connection), name)(*arguments, **options)
+
+    return inherited
+
+
 def _connection_classes() -> set[type]:
     """Return those of fakeredis, with their mixins."""
     modules = [module for name, module in sys.modules.items() if name.partition(".")[0] == "fakeredis"]
@@ -90,7 +99,8 @@ def _connection_classes() -> set[type]:
 
 def relay_redis(link: Link, request_time: float) -> None:
     """Install the hooks for the rest of this process."""
-    uuid.getnode = lambda: _NODE  # the locks of older releases use `uuid1`, which may run `ip` to find this
+    # The locks of older releases use `uuid1`, which may run `ip` to find the node.
+    patch_permanently(uuid, "getnode", lambda: _NODE)
     fake_servers = FakeServers(request_time)
     on_import("fakeredis", fake_servers.bypass)
 
@@ -118,11 +128,11 @@ def _replace_transport(connect: object, module: Any) -> None:
     classes = [library.get(module, name) for name in _CONNECTION_CLASSES]
     for connection_class in classes:
         library.require(connection_class, "_connect")
-        connection_class._connect = connect
+        patch_permanently(connection_class, "_connect", connect)
     bases = {base for each in classes for base in each.__mro__ if base.__module__ == module.__name__}
     for base in bases:
         for name in vars(base).keys() & _FIRST_USES:
-            setattr(base, name, _disconnecting_first(getattr(base, name)))
+            patch_permanently(base, name, _disconnecting_first(getattr(base, name)))
 
 
 def _disconnecting_first(method: Callable[..., Any]) -> Callable[..., Any]:
@@ -156,7 +166,7 @@ class _SleptTime:
 
 def _count_only_sleeps(lock_module: Any) -> None:
     """Whether a lock's ``blocking_timeout`` expires must depend on the schedule, and not on the machine's load."""
-    lock_module.mod_time = _SleptTime()
+    patch_permanently(lock_module, "mod_time", _SleptTime())
 
 
 class _Socket:

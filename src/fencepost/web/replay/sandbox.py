@@ -7,6 +7,7 @@ import tempfile
 from collections.abc import Callable
 from typing import Any, NoReturn
 
+from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
@@ -20,8 +21,7 @@ class ReplaySandbox(Sandbox):
     def __init__(self, address: Address, scratch: str, block: Callable[[str], NoReturn]) -> None:
         self._address = address
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
-        self._drivers = intercept_connects(self._check_postgres)
-        self._drivers.__enter__()
+        hold_until_exit(intercept_connects(self._check_postgres))
         permit = Permit(
             paths=[scratch], allows_address=lambda each: each == address.socket_path, socket_paths=[address.host]
         )
@@ -56,7 +56,7 @@ def _exempt_connect(real: Any, path: str) -> None:
         return _socket.socket.connect(instance, address) if address == path else patched(instance, address)
 
     if patched is not _socket.socket.connect:
-        real.connect = connect
+        patch_permanently(real, "connect", connect)
 
 
 def _exempt_constructor(real: Any) -> None:
@@ -68,4 +68,4 @@ def _exempt_constructor(real: Any) -> None:
             family = arguments[0] if arguments else options.get("family")
             return super().__new__(cls) if family == socket.AF_UNIX else patched(*arguments, **options)
 
-    socket.socket = Socket  # type: ignore[misc]  # the test has replaced it, too
+    patch_permanently(socket, "socket", Socket)  # the test has replaced it, too

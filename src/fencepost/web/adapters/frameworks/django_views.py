@@ -17,11 +17,12 @@ from http import HTTPStatus
 from types import FrameType
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
 from fencepost.web.adapters.frameworks.django import operation_of_request, response_of
 from fencepost.web.adapters.frameworks.operations import Operation
+from fencepost.web.adapters.stacks import passing_to_threads
 from fencepost.web.data.obstacles import Unsuitable
 from fencepost.web.data.units import Production, Record
 
@@ -46,10 +47,8 @@ class DirectCalls:
     @contextlib.contextmanager
     def hook(self, module: Any) -> Iterator[None]:
         views = _view_class()
-        adapters = importlib.import_module("asgiref.sync").SyncToAsync
         make_request = module.RequestFactory.request  # the test clients override it
         initialize = views.__init__
-        run_in_thread = adapters.__call__
 
         @functools.wraps(make_request)
         def remembering(factory: Any, /, **environment: Any) -> Any:
@@ -61,23 +60,15 @@ class DirectCalls:
         def intercepting(view: Any, /, **attributes: Any) -> None:
             initialize(view, **attributes)
             if self._requests and not view.view_is_async:
-                view.dispatch = self._recording(view, view.dispatch)
-
-        @functools.wraps(run_in_thread)
-        async def naming_view(adapter: Any, /, *arguments: Any, **options: Any) -> Any:
-            token = self._awaiting_view.set(self.running_view())
-            try:
-                return await run_in_thread(adapter, *arguments, **options)
-            finally:
-                self._awaiting_view.reset(token)
+                patch_permanently(view, "dispatch", self._recording(view, view.dispatch))
 
         with (
             patched(module.RequestFactory, "request", remembering),
             # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
             patched(views, "__init__", intercepting),
             # An asynchronous view runs its statements in another thread, where the view is not on the stack. So find
-            # its name before the switch. asgiref copies context variables to that thread.
-            patched(adapters, "__call__", naming_view),
+            # its name before the switch.
+            passing_to_threads(self._awaiting_view, self.running_view),
         ):
             yield
 

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
 from fencepost.web.adapters.frameworks.operations import Operation, operation_of, peek
 from fencepost.web.data.units import Production, Record

@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
@@ -89,7 +89,7 @@ class DjangoRedirection:
                 setattr(django_module("conf").settings, name, value)
         wrappers = django_module("db.backends.base.base").BaseDatabaseWrapper
         if "sqlite" in databases[ALIAS]["ENGINE"] and not django_module("conf").settings.USE_TZ:
-            wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
+            patch_permanently(wrappers, "timezone_name", "UTC")  # in which the snapshot's naive times have been loaded
         cursors = django_module("db.backends.utils").CursorWrapper
         for method in (django_private.EXECUTE_WITH_WRAPPERS, "callproc"):
             _call_before(cursors, method, lambda cursor: self._announce(cursor.db))
@@ -175,4 +175,4 @@ def _call_before(owner: type, name: str, function: Callable[[Any], None]) -> Non
         function(instance)
         return method(instance, *arguments, **options)
 
-    setattr(owner, name, announced)
+    patch_permanently(owner, name, announced)

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from fencepost.base.heap import instances_of
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms.base import Address
@@ -103,7 +104,7 @@ class StandIns:
         def on_copy(engine: Any, *arguments: Any, **options: Any) -> Any:
             return method(self.stand_in_for(engine), *arguments, **options)
 
-        setattr(self._sqlalchemy.engine.Engine, name, on_copy)
+        patch_permanently(self._sqlalchemy.engine.Engine, name, on_copy)
 
     def _remove_global_listeners(self) -> None:
         """SQLAlchemy's manual recommends them for executing PRAGMA and BEGIN, which are meant for SQLite."""

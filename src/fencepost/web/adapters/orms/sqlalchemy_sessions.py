@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from fencepost.base.heap import instances_of
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, call
 
@@ -131,7 +131,7 @@ def _restore_commit(base: Any, commit: Callable[[Any], object]) -> None:
         method = vars(base)["commit"]
         code = getattr(getattr(method, "__wrapped__", method), "__code__", None)
         if "commit" not in getattr(code, "co_names", ()):
-            base.commit = commit
+            patch_permanently(base, "commit", commit)
     for subclass in base.__subclasses__():
         _restore_commit(subclass, commit)
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text

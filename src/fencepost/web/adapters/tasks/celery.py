@@ -8,7 +8,7 @@ import socket
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
 from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind

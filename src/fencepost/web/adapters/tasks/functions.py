@@ -5,8 +5,7 @@ import functools
 from collections.abc import Iterator
 from types import FunctionType, ModuleType
 
-from fencepost.base.patching import patched
-from fencepost.program.attributes import patched_everywhere
+from fencepost.program.attributes import patched, patched_everywhere
 from fencepost.program.imports import when_imported
 from fencepost.web.adapters.tasks.base import Call, recording
 from fencepost.web.data.units import Delivery, Record, UnitKind

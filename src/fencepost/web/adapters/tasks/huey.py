@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 from fencepost.base.heap import instances_of
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
 from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
@@ -101,9 +101,10 @@ def _retry_after(error: Exception, task: Any) -> Any:
 
     api = importlib.import_module("huey.api")
     stand_in = api.Task(id=task.id, retries=task.retries, retry_delay=task.retry_delay)
-    stand_in.execute = fail
+    patch_permanently(stand_in, "execute", fail)
     enqueued: list[Any] = []
     huey = api.MemoryHuey(__name__, results=False)
-    huey.enqueue = huey.add_schedule = enqueued.append
+    patch_permanently(huey, "enqueue", enqueued.append)
+    patch_permanently(huey, "add_schedule", enqueued.append)
     huey.execute(stand_in)
     return stand_in if enqueued else None

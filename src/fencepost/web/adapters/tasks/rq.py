@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
-from fencepost.base.patching import patched
+from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
 from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall

@@ -11,6 +11,7 @@ from importlib.machinery import SourceFileLoader
 from types import CodeType, ModuleType
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.recording.edits.functions import Function
 from fencepost.web.recording.edits.impact import Impact
 
@@ -35,7 +36,7 @@ class MarkingLoader(SourceFileLoader):
         return compile(module, self.path, "exec", dont_inherit=True)
 
     def exec_module(self, module: ModuleType) -> None:
-        setattr(module, NOTE_CALL, self._note_call)
+        patch_permanently(module, NOTE_CALL, self._note_call, create=True)
         super().exec_module(module)
         for name in self._impact.code[self._file]:
             place = f"{self._file}::{name}"
@@ -73,4 +74,4 @@ def _mark_instances(cls: Any, note_call: Callable[[], None]) -> None:
             note_call()
             super(cls, self).__init__(*arguments, **options)
 
-        cls.__init__ = initialize
+        patch_permanently(cls, "__init__", initialize)

@@ -7,7 +7,8 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.web.replay.effects.reporter import EffectReporter, on_import, replace_method
+from fencepost.program.attributes import patch_permanently
+from fencepost.web.replay.effects.reporter import EffectReporter, on_import, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind
 
 DATABASE_QUEUES = frozenset({"django_mail_admin", "django_yubin", "mailer", "mailqueue", "post_office"})
@@ -41,14 +42,15 @@ def _stub_backends(send: Send, module: Any) -> None:
 
     def stub_backend(backend: Any) -> None:
         if not _stores_in_database(backend):
-            replace_method(backend, "send_messages", send_messages)
-            replace_method(backend, "open", lambda _backend: False)
-            replace_method(backend, "close", lambda _backend: None)
+            patch_unless_mocked(backend, "send_messages", send_messages)
+            patch_unless_mocked(backend, "open", lambda _backend: False)
+            patch_unless_mocked(backend, "close", lambda _backend: None)
         for subclass in backend.__subclasses__():
             stub_backend(subclass)
 
     stub_backend(module.BaseEmailBackend)
-    module.BaseEmailBackend.__init_subclass__ = classmethod(stub_backend)  # a backend is imported on first use
+    # A backend is imported on first use.
+    patch_permanently(module.BaseEmailBackend, "__init_subclass__", classmethod(stub_backend))
 
 
 def _stores_in_database(backend: type) -> bool:
@@ -61,7 +63,7 @@ def _stores_in_database(backend: type) -> bool:
 
 
 def _stub_flask_mail(send: Send, module: Any) -> None:
-    replace_method(module.Connection, "send", lambda _connection, message, *_, **__: send(message.send_to))
+    patch_unless_mocked(module.Connection, "send", lambda _connection, message, *_, **__: send(message.send_to))
 
 
 def _stub_fastapi_mail(send: Send, module: Any) -> None:
@@ -69,7 +71,7 @@ def _stub_fastapi_mail(send: Send, module: Any) -> None:
         for each in message if isinstance(message, list) else [message]:
             send([*each.recipients, *each.cc, *each.bcc])
 
-    replace_method(module.FastMail, "send_message", send_message)
+    patch_unless_mocked(module.FastMail, "send_message", send_message)
 
 
 def _stub_smtplib(send: Send, smtplib: Any) -> None:
@@ -96,12 +98,12 @@ def _stub_smtplib(send: Send, smtplib: Any) -> None:
         send([to_addrs] if isinstance(to_addrs, str) else to_addrs)
         return {}
 
-    replace_method(clients, "connect", connect)
-    replace_method(_original(smtplib, "LMTP"), "connect", connect)
-    replace_method(clients, "send", send_to_memory)
-    replace_method(clients, "starttls", lambda *_, **__: (220, b"ready"))
+    patch_unless_mocked(clients, "connect", connect)
+    patch_unless_mocked(_original(smtplib, "LMTP"), "connect", connect)
+    patch_unless_mocked(clients, "send", send_to_memory)
+    patch_unless_mocked(clients, "starttls", lambda *_, **__: (220, b"ready"))
     if smtplib.SMTP is not clients:  # a fake of the test uses no socket
-        replace_method(smtplib.SMTP, "sendmail", sendmail)
+        patch_unless_mocked(smtplib.SMTP, "sendmail", sendmail)
 
 
 def _original(smtplib: Any, name: str) -> Any:

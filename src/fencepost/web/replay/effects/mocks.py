@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.patchers import MOCK_MODULES, Replacement
 from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
@@ -77,7 +78,7 @@ def watch(reporter: EffectReporter, replacements: Sequence[Replacement], named: 
             doubles[id(mock)] = double
         elif type(substitute) is FunctionType and (double.kind is not None or lock_among(double.names)):
             watched = _watched(reporter, substitute, lambda _arguments, double=double: double)  # type: ignore[misc]
-            setattr(replacement.owner, replacement.attribute, watched)
+            patch_permanently(replacement.owner, replacement.attribute, watched)
     for name in MOCK_MODULES:
         if module := sys.modules.get(name):
             for mixin in (module.CallableMixin, module.AsyncMockMixin):
@@ -102,7 +103,7 @@ def _watch_mocks(reporter: EffectReporter, mixin: Any, doubles: Mapping[int, Dou
             mock.side_effect = _Results(reporter, double, mock.side_effect)
         return double
 
-    mixin._execute_mock_call = _watched(reporter, mixin._execute_mock_call, begin_call)
+    patch_permanently(mixin, "_execute_mock_call", _watched(reporter, mixin._execute_mock_call, begin_call))
 
 
 def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:

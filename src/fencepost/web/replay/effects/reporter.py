@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 import pytest
 
 from fencepost.findings.traces import EffectCall
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.imports import when_imported
 from fencepost.web.adapters.patchers import MOCK_MODULES
@@ -68,10 +69,10 @@ def on_import(name: str, hook: Callable[[Any], None]) -> None:
     when_imported(name, patch)
 
 
-def replace_method(owner: Any, name: str, method: Callable[..., Any]) -> None:
+def patch_unless_mocked(owner: Any, name: str, method: Callable[..., Any]) -> None:
     """Leave a mock of the test in place. The test may depend on its result, and mocks are watched anyway."""
     if not is_mock(owner) and not is_mock(getattr(owner, name, None)):
-        setattr(owner, name, method)
+        patch_permanently(owner, name, method, create=True)
 
 
 def is_mock(value: object) -> bool:

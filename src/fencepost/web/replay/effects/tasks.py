@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 
 from fencepost.web.adapters.tasks import celery, django_tasks, dramatiq, huey, rq
 from fencepost.web.data.units import Unit
-from fencepost.web.replay.effects.reporter import EffectReporter, on_import, replace_method
+from fencepost.web.replay.effects.reporter import EffectReporter, on_import, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind, QueuedTask
 
 _DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
@@ -102,14 +102,14 @@ def _stub_celery_tasks(reporter: EffectReporter, module: Any) -> None:
     def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, task.name, task, arguments, options)
 
-    replace_method(module.Task, "apply_async", apply_async)
+    patch_unless_mocked(module.Task, "apply_async", apply_async)
 
 
 def _stub_celery_apps(reporter: EffectReporter, module: Any) -> None:
     def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, name, celery.registered(app, name), arguments, options)
 
-    replace_method(module.Celery, "send_task", send_task)
+    patch_unless_mocked(module.Celery, "send_task", send_task)
 
 
 def _stub_celery_workflows(reporter: EffectReporter, canvas: Any) -> None:
@@ -117,7 +117,7 @@ def _stub_celery_workflows(reporter: EffectReporter, canvas: Any) -> None:
         return _enqueue(reporter, workflow.task)
 
     for workflow in (canvas._chain, canvas.group, canvas.chord):  # noqa: SLF001 - `a | b` makes a `_chain`
-        replace_method(workflow, "apply_async", apply_async)
+        patch_unless_mocked(workflow, "apply_async", apply_async)
 
 
 def _stub_rq(reporter: EffectReporter, module: Any) -> None:
@@ -130,8 +130,8 @@ def _stub_rq(reporter: EffectReporter, module: Any) -> None:
         _enqueue(reporter, job.func_name, job.args, job.kwargs)
         return job
 
-    replace_method(module.Queue, "enqueue_job", enqueue_job)
-    replace_method(module.Queue, "schedule_job", schedule_job)
+    patch_unless_mocked(module.Queue, "enqueue_job", enqueue_job)
+    patch_unless_mocked(module.Queue, "schedule_job", schedule_job)
 
 
 def _stub_dramatiq(reporter: EffectReporter, module: Any) -> None:
@@ -141,7 +141,7 @@ def _stub_dramatiq(reporter: EffectReporter, module: Any) -> None:
         _enqueue(reporter, actor.actor_name, message.args, message.kwargs, queued=None if delay else queued)
         return message
 
-    replace_method(module.Actor, "send_with_options", send_with_options)
+    patch_unless_mocked(module.Actor, "send_with_options", send_with_options)
 
 
 def _stub_huey(reporter: EffectReporter, module: Any) -> None:
@@ -151,7 +151,7 @@ def _stub_huey(reporter: EffectReporter, module: Any) -> None:
         queued = None if task.eta else _queued(task.name, huey.call_of, queue.name, queue.serialize_task(task))
         return _enqueue(reporter, task.name, task.args, task.kwargs, task_id=task.id, queued=queued)
 
-    replace_method(module.Huey, "enqueue", enqueue)
+    patch_unless_mocked(module.Huey, "enqueue", enqueue)
 
 
 def _watch_django_tasks(reporter: EffectReporter, signals: Any) -> None:
@@ -177,4 +177,4 @@ def _stub_immediate_backend(package: str, module: Any) -> None:
         vars(dummy).update(vars(backend))
         return dummy.enqueue(*arguments, **options)
 
-    replace_method(module.ImmediateBackend, "enqueue", enqueue)
+    patch_unless_mocked(module.ImmediateBackend, "enqueue", enqueue)

@@ -15,7 +15,7 @@ from types import FunctionType
 from typing import Any, NamedTuple
 
 from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patched_everywhere
+from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
 from fencepost.program.file_calls import LOCK_IS_HELD, lock_file_call
 from fencepost.program.file_objects import CompleteScan
 from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
@@ -74,8 +74,7 @@ class FilePatches:
         self._last_path: str | None = None
         self._polls: Counter[str] = Counter()
         replacements = self._replacements()
-        self._installed = patched_everywhere(replacements)
-        self._installed.__enter__()
+        hold_until_exit(patched_everywhere(replacements))
         for name in _MODULES_THAT_KEEP_FUNCTIONS:
             if name in sys.modules:
                 _replace_kept_functions(sys.modules[name], replacements)
@@ -277,7 +276,7 @@ def _replace_kept_functions(module: Any, replacements: Mapping[Any, Any]) -> Non
     for owner in (module, *classes):
         for name, value in list(vars(owner).items()):
             if type(value) is staticmethod and replaced(value.__func__) is not value.__func__:
-                setattr(owner, name, replaced(value.__func__))
+                patch_permanently(owner, name, replaced(value.__func__))
             elif type(value) is FunctionType:
                 value.__defaults__ = value.__defaults__ and tuple(map(replaced, value.__defaults__))
                 for cell in value.__closure__ or ():

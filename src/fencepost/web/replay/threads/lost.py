@@ -20,6 +20,7 @@ from types import FrameType
 from typing import Any
 
 from fencepost.base.heap import instances_of
+from fencepost.program.attributes import patch_permanently
 from fencepost.web.replay.threads.frames import POOL_MODULES, is_of_project, module_of, name_of, running_threads
 from fencepost.web.replay.threads.turns import TurnTakingLink
 
@@ -113,7 +114,7 @@ def keep_pools_in_memory() -> None:
         pool._ctx = _ContextForThreads()
         set_up(pool)
 
-    pools._setup_queues = set_up_in_memory
+    patch_permanently(pools, "_setup_queues", set_up_in_memory)
 
 
 def _renew(pool: Any) -> None:
