@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
 from fencepost.program.attributes import patched
-from fencepost.program.imports import when_imported
+from fencepost.program.imports import ModulePatch, when_imported
 
 LIBPQ_VARIABLES = {
     "host": "PGHOST",
@@ -53,13 +53,15 @@ ConnectHook = Callable[[Destination], Detour | None]
 
 
 @contextlib.contextmanager
-def intercept_connects(hook: ConnectHook) -> Iterator[None]:
+def intercept_connects(
+    hook: ConnectHook, on_import: Callable[[str, ModulePatch], AbstractContextManager[object]] = when_imported
+) -> Iterator[None]:
     """Call ``hook`` before each connection of psycopg, psycopg2, asyncpg and pg8000, whenever they are imported."""
     with (
-        when_imported("psycopg", functools.partial(patch_psycopg, hook)),
-        when_imported("psycopg2", functools.partial(patch_psycopg2, hook)),
-        when_imported("asyncpg.connect_utils", functools.partial(patch_asyncpg, hook)),
-        when_imported("pg8000.core", functools.partial(patch_pg8000, hook)),
+        on_import("psycopg", functools.partial(patch_psycopg, hook)),
+        on_import("psycopg2", functools.partial(patch_psycopg2, hook)),
+        on_import("asyncpg.connect_utils", functools.partial(patch_asyncpg, hook)),
+        on_import("pg8000.core", functools.partial(patch_pg8000, hook)),
     ):
         yield
 

@@ -15,8 +15,8 @@ from types import ModuleType
 from typing import Any
 
 from fencepost.base.patching import audit_hook
+from fencepost.base.private import Library, patched_on_import
 from fencepost.program.attributes import patched
-from fencepost.program.imports import when_imported
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Gap
 
@@ -60,7 +60,7 @@ def noting_side_channels(actor_count: int) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         stack.enter_context(audit_hook(uses.note_file_event, _PATH_POSITIONS))
         for client in _CLIENTS:
-            stack.enter_context(when_imported(client.module, functools.partial(_watching, client, uses)))
+            stack.enter_context(patched_on_import(client.module, functools.partial(_watching, client, uses)))
         yield
 
 
@@ -96,6 +96,9 @@ class _Uses:
 @contextlib.contextmanager
 def _watching(client: _Client, uses: _Uses, module: ModuleType) -> Iterator[None]:
     owner = getattr(module, client.name)
+    library = Library.of(owner)
+    if library is not None and library == Library.of(module):  # not a fake
+        library.require(owner, client.writes[0])  # of the other methods, each cache has only some
     with contextlib.ExitStack() as stack:
         for name in (*client.reads, *client.writes):
             if hasattr(owner, name):

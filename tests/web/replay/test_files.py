@@ -51,9 +51,7 @@ class Replays:
     def run(self, function, *, began_ns=None):
         def replay(link):
             layers._last_fork.time_ns = began_ns
-            ReplaySandbox(
-                Address(host=self._scratch, port=1, user="", password="", database=""), self._scratch, link.block
-            )
+            ReplaySandbox(Address(host=self._scratch, port=1, user="", password="", database=""), self._scratch, link)
             self.patches = FilePatches(self._overlay, link)
             self._overlay.begin()
             return function()

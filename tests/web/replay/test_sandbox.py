@@ -64,7 +64,7 @@ def sandboxed(scratch):
         def replay(link):
             channel = link._channel
             link.connect(channel, set_tripwires(detach_descriptors({channel.fileno()}, positions)))
-            ReplaySandbox(address, str(scratch), link.block)
+            ReplaySandbox(address, str(scratch), link)
             with contextlib.suppress(Exception):
                 return function()
 

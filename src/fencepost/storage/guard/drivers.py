@@ -8,8 +8,8 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.base.notices import Topic, post
+from fencepost.base.private import patched_on_import
 from fencepost.program.attributes import patched
-from fencepost.program.imports import when_imported
 from fencepost.program.postgres_connect import Destination, Detour, intercept_connects
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
 from fencepost.storage.guard.rules import guard
@@ -22,11 +22,11 @@ _MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socke
 def guarded() -> Iterator[None]:
     """Check the connections of these drivers within the context, whenever they are imported."""
     with (
-        intercept_connects(_check_postgres),
-        when_imported("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient")),
-        when_imported("mariadb.connections", functools.partial(_guard_mysql, "mariadb")),
-        when_imported("mysql.connector.connection_cext", _guard_mysql_connector),
-        when_imported("apsw", _report_apsw),
+        intercept_connects(_check_postgres, patched_on_import),
+        patched_on_import("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient")),
+        patched_on_import("mariadb.connections", functools.partial(_guard_mysql, "mariadb")),
+        patched_on_import("mysql.connector.connection_cext", _guard_mysql_connector),
+        patched_on_import("apsw", _report_apsw),
     ):
         yield
 

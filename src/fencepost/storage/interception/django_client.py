@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from contextvars import ContextVar
 from typing import Any
 
+from fencepost.base.private import patched_on_import
 from fencepost.program.attributes import patched
-from fencepost.program.imports import when_imported
 from fencepost.storage.interception.base import Interceptor
 
 _requesting_client: ContextVar[object] = ContextVar("requesting_client", default=None)
@@ -22,7 +22,7 @@ class DjangoClientInterceptor(Interceptor):
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        with when_imported("django.test.client", _isolating_clients):
+        with patched_on_import("django.test.client", _isolating_clients):
             yield
 
 

@@ -19,6 +19,7 @@ from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 from fencepost.base.patching import like_builtin
+from fencepost.base.private import Library
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import call_stack
 from fencepost.schedules.actor import current_actor
@@ -125,6 +126,7 @@ class VirtualClock(Interceptor):
             patched(self, "_traveller", traveller),
             patched(self, "_calls", RunningCalls()),
         ):
+            Library("time-machine", "time_machine").require(traveller, "time_ns")  # see ``run_since``
             yield
 
     @property

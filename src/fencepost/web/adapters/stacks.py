@@ -1,13 +1,13 @@
 """Finds the lines of the application that lead to a statement or an effect, without those of the test."""
 
 import functools
-import importlib
 import sys
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 from fencepost.web.adapters import django_private, sqlalchemy_private
@@ -72,7 +72,7 @@ def tracking_awaits() -> patched:
 
 def passing_to_threads(variable: ContextVar[Any], compute: Callable[[], object]) -> patched:
     """Return a context in which ``sync_to_async`` first sets a variable, which asgiref then copies to its thread."""
-    adapters = importlib.import_module("asgiref.sync").SyncToAsync
+    adapters = Library("asgiref", "asgiref").module("asgiref.sync").SyncToAsync
     call = adapters.__call__
 
     @functools.wraps(call)

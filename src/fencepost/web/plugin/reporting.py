@@ -9,6 +9,7 @@ from typing import Any, TextIO, cast
 
 import pytest
 
+from fencepost.base.pytest_private import PYTEST
 from fencepost.base.text import counted, one_line
 from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.display import Display
@@ -76,7 +77,7 @@ class ReportingHooks:
         """This surrounds the hook in which pytest prints its summary and its last line."""
         report = self._report = self._finish(session)
         with contextlib.ExitStack() as stack:
-            if self._terminal is not None:
+            if hasattr(self._terminal, "build_summary_stats_line"):
                 stack.enter_context(amended_last_line(self._terminal, report))
             result = yield
         if session.exitstatus == pytest.ExitCode.OK:
@@ -111,6 +112,8 @@ class ReportingHooks:
         except (EOFError, OSError):
             results = self._monitor.results
             results.failures.append(SERVICE_DIED)
+        if self._terminal is not None and not hasattr(self._terminal, "build_summary_stats_line"):
+            results.failures.append(str(PYTEST.lacks("TerminalReporter.build_summary_stats_line")))
         results.has_failed_tests = session.testsfailed > 0
         if results.has_deselected_tests:
             self._scope.has_whole_files = False

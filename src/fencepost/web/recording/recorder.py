@@ -14,8 +14,8 @@ from types import ModuleType
 import pytest
 
 from fencepost.base.declarations import is_invariant
-from fencepost.base.private import UnsupportedRelease
-from fencepost.program.imports import when_imported
+from fencepost.base.private import UnsupportedRelease, patched_on_import
+from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
 from fencepost.web.adapters.frameworks import django as django_requests
 from fencepost.web.adapters.frameworks import django_views, flask, starlette
@@ -79,26 +79,22 @@ class Recorder:
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._handoffs.followed())
             for framework in (django_requests, flask, starlette):
-                stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
-            stack.enter_context(when_imported(django_views.MODULE, self._direct_calls.hook))
+                stack.enter_context(self._hooked(framework.MODULE, functools.partial(framework.hook, self.record)))
+            stack.enter_context(self._hooked(django_views.MODULE, self._direct_calls.hook))
             for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
                 for module in adapter.MODULES:
-                    stack.enter_context(when_imported(module, functools.partial(adapter.hook, self.record)))
+                    stack.enter_context(self._hooked(module, functools.partial(adapter.hook, self.record)))
             for path in self._functions:
                 stack.enter_context(functions.hook(self.record, path))
             for orm in (django_orm, sqlalchemy):
-                stack.enter_context(when_imported(orm.MODULE, functools.partial(self._hook_orm, orm)))
+                stack.enter_context(self._hooked(orm.MODULE, functools.partial(orm.hook, self.trace)))
             for module in redis.MODULES:
-                stack.enter_context(when_imported(module, functools.partial(redis.hook, self._current_trace)))
+                stack.enter_context(self._hooked(module, functools.partial(redis.hook, self._current_trace)))
             yield
 
-    def _hook_orm(self, orm: ModuleType, module: ModuleType) -> contextlib.ExitStack:
-        stack = contextlib.ExitStack()
-        try:
-            stack.enter_context(orm.hook(self.trace, module))
-        except UnsupportedRelease as error:  # the import must succeed, so that the tests keep their results
-            self.results.failures.append(str(error))
-        return stack
+    def _hooked(self, module: str, hook: ModulePatch) -> contextlib.AbstractContextManager[None]:
+        """Hook into a module. Its import must succeed in any release, so that the tests keep their results."""
+        return patched_on_import(module, hook, lambda error: self.results.failures.append(str(error)))
 
     def take_candidates(self) -> list[Candidate]:
         """Return those since the last call. The caller must close them."""

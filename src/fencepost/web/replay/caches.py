@@ -21,7 +21,6 @@ from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private
-from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey
 from fencepost.web.replay.redis_clients import is_client
@@ -53,7 +52,9 @@ def share_caches(link: Link, request_time: float, *, has_redis: bool) -> None:
     configuration = sys.modules.get("django.conf")
     if configuration is not None and configuration.settings.configured:
         _DjangoCaches(link, has_redis=has_redis).share(request_time)
-    on_import("cachelib", lambda cachelib: _CachelibCaches(link, has_redis=has_redis).share(cachelib, request_time))
+    link.on_import(
+        "cachelib", lambda cachelib: _CachelibCaches(link, has_redis=has_redis).share(cachelib, request_time)
+    )
 
 
 class _DjangoCaches:
@@ -72,7 +73,7 @@ class _DjangoCaches:
             if existing is not None and (replacement := self._stand_in(alias)):  # a module may have kept this object
                 existing.__class__ = type(replacement)
                 existing.__dict__ = vars(replacement)
-        create_connection = self._caches.create_connection
+        create_connection = django_private.DJANGO.get(self._caches, "create_connection")
         patch_permanently(
             self._caches, "create_connection", lambda alias: self._stand_in(alias) or create_connection(alias)
         )

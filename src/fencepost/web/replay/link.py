@@ -1,16 +1,19 @@
 """The connection from a replay to its examiner."""
 
+import contextlib
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from posix import _exit, closerange  # tests may replace those of `os`
 from typing import Any, NoReturn
 
+from fencepost.base.private import UnsupportedRelease, patched_on_import
+from fencepost.program.attributes import hold_until_exit
 from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.sandbox.tripwires import Tripwire
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.obstacles import Blocked, NotExamined
+from fencepost.web.data.obstacles import Blocked, NotExamined, UnsupportedStack
 from fencepost.web.data.project import PROJECT_DIRECTORY
 from fencepost.web.data.units import Message
 from fencepost.web.replay.messages import Crash, InjectedError, Keeping, Retrying, Taking
@@ -44,6 +47,21 @@ class Link:
             if isinstance(reply, InjectedError):
                 raise reply
             return reply
+
+    def on_import(self, name: str, install: Callable[[Any], None]) -> None:
+        """Let ``install`` patch a module for the rest of this process, now or as soon as it is imported."""
+
+        def patch(module: object) -> contextlib.nullcontext[None]:
+            install(module)
+            return contextlib.nullcontext()
+
+        hold_until_exit(patched_on_import(name, patch, self.reject_release))
+
+    def reject_release(self, error: UnsupportedRelease) -> NoReturn:
+        """End the replay. An exception from an import would count as one of the application."""
+        if self._channel is None:
+            raise UnsupportedStack.of(error)
+        self.end(UnsupportedStack.of(error))
 
     def block(self, action: str) -> NoReturn:
         """End the replay before it does harm."""

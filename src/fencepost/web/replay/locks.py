@@ -7,7 +7,6 @@ from typing import Any
 
 from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.stacks import request_stack
-from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey
 
@@ -27,7 +26,7 @@ def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
 
 def share_huey_locks(link: Link) -> None:
     """In a test, Huey has its locks in memory, of which each replay has a private copy."""
-    on_import("huey.api", functools.partial(_share_huey_locks, link))
+    link.on_import("huey.api", functools.partial(_share_huey_locks, link))
 
 
 def _share_huey_locks(link: Link, module: Any) -> None:

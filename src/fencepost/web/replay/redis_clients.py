@@ -18,7 +18,6 @@ from fencepost.base.private import Library
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES, InitialKeys, RedisKey, commands_for
-from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import RedisPacket
 
@@ -102,7 +101,7 @@ def relay_redis(link: Link, request_time: float) -> None:
     # The locks of older releases use `uuid1`, which may run `ip` to find the node.
     patch_permanently(uuid, "getnode", lambda: _NODE)
     fake_servers = FakeServers(request_time)
-    on_import("fakeredis", fake_servers.bypass)
+    link.on_import("fakeredis", fake_servers.bypass)
 
     def connect(connection: Any) -> _Socket:
         return _Socket(link, fake_servers, connection)
@@ -113,9 +112,9 @@ def relay_redis(link: Link, request_time: float) -> None:
         connection.socket_timeout = None  # the replay may be paused for any time
 
     for package in CLIENT_PACKAGES:
-        on_import(f"{package}.connection", functools.partial(_replace_transport, connect))
-        on_import(f"{package}.asyncio.connection", functools.partial(_replace_transport, connect_streams))
-        on_import(f"{package}.lock", _count_only_sleeps)
+        link.on_import(f"{package}.connection", functools.partial(_replace_transport, connect))
+        link.on_import(f"{package}.asyncio.connection", functools.partial(_replace_transport, connect_streams))
+        link.on_import(f"{package}.lock", _count_only_sleeps)
 
 
 def is_client(value: object) -> bool:

@@ -1,31 +1,34 @@
 """The sandbox of a replay. In front of it, ``files`` redirects most writes to a private copy."""
 
 import _socket
+import functools
 import os
 import socket
 import tempfile
-from collections.abc import Callable
-from typing import Any, NoReturn
+from typing import Any
 
+from fencepost.base.private import patched_on_import
 from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit
 from fencepost.web.adapters.orms.base import Address
+from fencepost.web.replay.link import Link
 
 
 class ReplaySandbox(Sandbox):
     """A sandbox in which only ``scratch`` can be written, and only the copy at ``address`` can be reached."""
 
-    def __init__(self, address: Address, scratch: str, block: Callable[[str], NoReturn]) -> None:
+    def __init__(self, address: Address, scratch: str, link: Link) -> None:
         self._address = address
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
-        hold_until_exit(intercept_connects(self._check_postgres))
+        on_import = functools.partial(patched_on_import, report=link.reject_release)
+        hold_until_exit(intercept_connects(self._check_postgres, on_import))
         permit = Permit(
             paths=[scratch], allows_address=lambda each: each == address.socket_path, socket_paths=[address.host]
         )
-        super().__init__(permit, block)
+        super().__init__(permit, link.block)
 
     def _check_postgres(self, destination: Destination) -> None:
         address = self._address

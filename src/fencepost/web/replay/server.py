@@ -16,7 +16,7 @@ from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os
 from typing import NoReturn
 
 from fencepost.base.host import fork_safe_environment
-from fencepost.base.private import UnsupportedRelease
+from fencepost.base.private import UnsupportedRelease, blaming_release
 from fencepost.races.values import error_text
 from fencepost.sandbox.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.sandbox.tripwires import set_tripwires
@@ -119,7 +119,10 @@ class ForkServer:
             own = {channel.fileno(), lifeline.fileno()}
             detach_descriptors(own, file_positions())
             self._link.connect(channel, set_tripwires(each for each in self._inherited if each.number not in own))
-            self._link.end(function())
+            with blaming_release():
+                self._link.end(function())
+        except UnsupportedRelease as error:
+            self._link.reject_release(error)
         except Exception as error:  # noqa: BLE001 - the function catches those of the project
             channel.send(InternalFailure.of(error))
         finally:
@@ -138,7 +141,7 @@ class ForkServer:
         redirection = _REDIRECTIONS[setup.orm]
         with real_date_classes():
             redirection.load_drivers()
-            self._sandbox = ReplaySandbox(setup.address, setup.scratch, self._link.block)
+            self._sandbox = ReplaySandbox(setup.address, setup.scratch, self._link)
             self._orm = redirection(setup.address, setup.settings, before_statement)
         self._production = Production(setup.settings, self._orm.commit_injected, RelayedBroker(self._link))
 
@@ -229,7 +232,8 @@ def _reap_children() -> None:
 def _attempt(complaint: str, function: Callable[[ReplaySetup], object], setup: ReplaySetup) -> object:
     """Return the result of a function, or else the reason why the request is not examined."""
     try:
-        return function(setup)
+        with blaming_release():
+            return function(setup)
     except NotExamined as obstacle:
         return obstacle
     except UnsupportedRelease as error:

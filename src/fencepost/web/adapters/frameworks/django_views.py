@@ -19,6 +19,7 @@ from typing import Any
 
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
+from fencepost.web.adapters.django_private import DJANGO
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
 from fencepost.web.adapters.frameworks.django import operation_of_request, response_of
 from fencepost.web.adapters.frameworks.operations import Operation
@@ -128,7 +129,7 @@ def _module_of(frame: FrameType) -> str:
 
 
 def _view_class() -> Any:
-    return importlib.import_module("django.views.generic.base").View
+    return DJANGO.module("django.views.generic.base").View
 
 
 def _name_of(view: object) -> str:

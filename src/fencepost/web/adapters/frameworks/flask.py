@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
 from fencepost.web.adapters.frameworks.operations import Operation, operation_of, peek
@@ -19,6 +20,7 @@ MODULE = "flask"
 @contextlib.contextmanager
 def hook(record: Record, flask: Any) -> Iterator[None]:
     current: ContextVar[_Request | None] = ContextVar("request", default=None)  # a regression test adds a second hook
+    Library("Flask", "flask").require(flask, "got_request_exception")  # a replay patches it
     call = flask.Flask.__call__
     preprocess = flask.Flask.preprocess_request
 

@@ -3,12 +3,12 @@
 import asyncio
 import contextlib
 import functools
-import importlib
 from collections.abc import Awaitable, Callable, Iterator, MutableMapping
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
@@ -28,7 +28,7 @@ Send = Callable[[Message], Awaitable[None]]
 def hook(record: Record, module: Any) -> Iterator[None]:
     current: ContextVar[_Request | None] = ContextVar("request", default=None)  # a regression test adds a second hook
     call = module.Starlette.__call__
-    routers = importlib.import_module("starlette.routing").Router
+    routers = Library("Starlette", "starlette").module("starlette.routing").Router
     call_router = routers.__call__
 
     @functools.wraps(call_router)

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
 from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
@@ -22,6 +23,7 @@ _REDELIVERY = _FIRST_DELIVERY | {"redelivered": True}
 
 @contextlib.contextmanager
 def hook(record: Record, module: Any) -> Iterator[None]:
+    Library("Celery", "celery").require(module.Task, "retry", "push_request")  # a replay patches these
     apply = module.Task.apply
     bind = module.Task.bind.__func__
     hooked: set[type] = set()

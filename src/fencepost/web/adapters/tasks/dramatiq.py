@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextvars import ContextVar, copy_context
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
@@ -28,7 +29,9 @@ _in_worker: ContextVar[Any] = ContextVar("in_worker", default=None)
 
 @contextlib.contextmanager
 def hook(record: Record, module: Any) -> Iterator[None]:
-    brokers = importlib.import_module("dramatiq.broker").Broker
+    library = Library("Dramatiq", "dramatiq")
+    brokers = library.module("dramatiq.broker").Broker
+    library.require(brokers, "enqueue")  # a replay patches it
     emit_before = brokers.emit_before
 
     @functools.wraps(emit_before)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 from fencepost.base.heap import instances_of
+from fencepost.base.private import Library
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
 from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
@@ -18,6 +19,7 @@ MODULES = ("huey.api",)
 
 @contextlib.contextmanager
 def hook(record: Record, module: Any) -> Iterator[None]:
+    Library("Huey", "huey").require(module.Task, "execute")  # it is patched for each task
     execute = module.Huey.execute
 
     @functools.wraps(execute)

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
+from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
@@ -18,6 +19,7 @@ MODULES = ("rq.job",)
 
 
 def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]:
+    Library("RQ", "rq").require(module.Job, "save_meta")  # a replay patches it
     return recording_method(module.Job, "perform", _describe, record)
 
 

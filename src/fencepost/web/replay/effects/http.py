@@ -12,7 +12,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from fencepost.program.effect_log import idempotency_key
-from fencepost.web.replay.effects.reporter import EffectReporter, on_import, patch_unless_mocked
+from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind
 
 UNSAFE_METHODS = frozenset({"POST", "PUT", "PATCH", "DELETE"})
@@ -24,9 +24,9 @@ _IN_PROCESS_TRANSPORTS = frozenset({"ASGITransport", "WSGITransport", "_TestClie
 
 
 def watch(reporter: EffectReporter) -> None:
-    on_import("requests.sessions", functools.partial(_watch_requests, reporter))
+    reporter.link.on_import("requests.sessions", functools.partial(_watch_requests, reporter))
     for package in ("httpx", "httpx2"):
-        on_import(package, functools.partial(_watch_httpx, reporter))
+        reporter.link.on_import(package, functools.partial(_watch_httpx, reporter))
 
 
 def report_request(reporter: EffectReporter, method: str, url: str, details: Mapping[str, Any]) -> None:
@@ -49,7 +49,7 @@ def _watch_requests(reporter: EffectReporter, module: Any) -> None:
         _report_exchange(reporter, request, request.body, response)
         return response
 
-    patch_unless_mocked(module.Session, "send", watched_send)
+    patch_unless_mocked(module, module.Session, "send", watched_send)
 
 
 def _watch_httpx(reporter: EffectReporter, httpx: Any) -> None:
@@ -77,8 +77,8 @@ def _watch_httpx(reporter: EffectReporter, httpx: Any) -> None:
         _report_exchange(reporter, request, body_of(request), response)
         return response
 
-    patch_unless_mocked(httpx.Client, "send", watched_send)
-    patch_unless_mocked(httpx.AsyncClient, "send", watched_send_async)
+    patch_unless_mocked(httpx, httpx.Client, "send", watched_send)
+    patch_unless_mocked(httpx, httpx.AsyncClient, "send", watched_send_async)
 
 
 @contextlib.contextmanager

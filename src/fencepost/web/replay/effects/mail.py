@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from fencepost.program.attributes import patch_permanently
-from fencepost.web.replay.effects.reporter import EffectReporter, on_import, patch_unless_mocked
+from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind
 
 DATABASE_QUEUES = frozenset({"django_mail_admin", "django_yubin", "mailer", "mailqueue", "post_office"})
@@ -26,11 +26,11 @@ def stub(reporter: EffectReporter) -> None:
     def send(recipients: Iterable[object]) -> None:
         reporter.report(EffectKind.MAIL, "send mail", {"to": sorted(map(str, recipients))})
 
-    on_import("django.core.mail.backends.base", functools.partial(_stub_backends, send))
-    on_import("flask_mailman.backends.base", functools.partial(_stub_backends, send))  # a port of Django's
-    on_import("flask_mail", functools.partial(_stub_flask_mail, send))
-    on_import("fastapi_mail.fastmail", functools.partial(_stub_fastapi_mail, send))
-    on_import("smtplib", functools.partial(_stub_smtplib, send))
+    reporter.link.on_import("django.core.mail.backends.base", functools.partial(_stub_backends, send))
+    reporter.link.on_import("flask_mailman.backends.base", functools.partial(_stub_backends, send))  # as in Django
+    reporter.link.on_import("flask_mail", functools.partial(_stub_flask_mail, send))
+    reporter.link.on_import("fastapi_mail.fastmail", functools.partial(_stub_fastapi_mail, send))
+    reporter.link.on_import("smtplib", functools.partial(_stub_smtplib, send))
 
 
 def _stub_backends(send: Send, module: Any) -> None:
@@ -42,9 +42,9 @@ def _stub_backends(send: Send, module: Any) -> None:
 
     def stub_backend(backend: Any) -> None:
         if not _stores_in_database(backend):
-            patch_unless_mocked(backend, "send_messages", send_messages)
-            patch_unless_mocked(backend, "open", lambda _backend: False)
-            patch_unless_mocked(backend, "close", lambda _backend: None)
+            patch_unless_mocked(module, backend, "send_messages", send_messages)
+            patch_unless_mocked(module, backend, "open", lambda _backend: False)
+            patch_unless_mocked(module, backend, "close", lambda _backend: None)
         for subclass in backend.__subclasses__():
             stub_backend(subclass)
 
@@ -63,7 +63,7 @@ def _stores_in_database(backend: type) -> bool:
 
 
 def _stub_flask_mail(send: Send, module: Any) -> None:
-    patch_unless_mocked(module.Connection, "send", lambda _connection, message, *_, **__: send(message.send_to))
+    patch_unless_mocked(module, module.Connection, "send", lambda _connection, message, *_, **__: send(message.send_to))
 
 
 def _stub_fastapi_mail(send: Send, module: Any) -> None:
@@ -71,7 +71,7 @@ def _stub_fastapi_mail(send: Send, module: Any) -> None:
         for each in message if isinstance(message, list) else [message]:
             send([*each.recipients, *each.cc, *each.bcc])
 
-    patch_unless_mocked(module.FastMail, "send_message", send_message)
+    patch_unless_mocked(module, module.FastMail, "send_message", send_message)
 
 
 def _stub_smtplib(send: Send, smtplib: Any) -> None:
@@ -98,12 +98,12 @@ def _stub_smtplib(send: Send, smtplib: Any) -> None:
         send([to_addrs] if isinstance(to_addrs, str) else to_addrs)
         return {}
 
-    patch_unless_mocked(clients, "connect", connect)
-    patch_unless_mocked(_original(smtplib, "LMTP"), "connect", connect)
-    patch_unless_mocked(clients, "send", send_to_memory)
-    patch_unless_mocked(clients, "starttls", lambda *_, **__: (220, b"ready"))
+    patch_unless_mocked(smtplib, clients, "connect", connect)
+    patch_unless_mocked(smtplib, _original(smtplib, "LMTP"), "connect", connect)
+    patch_unless_mocked(smtplib, clients, "send", send_to_memory)
+    patch_unless_mocked(smtplib, clients, "starttls", lambda *_, **__: (220, b"ready"))
     if smtplib.SMTP is not clients:  # a fake of the test uses no socket
-        patch_unless_mocked(smtplib.SMTP, "sendmail", sendmail)
+        patch_unless_mocked(smtplib, smtplib.SMTP, "sendmail", sendmail)
 
 
 def _original(smtplib: Any, name: str) -> Any:

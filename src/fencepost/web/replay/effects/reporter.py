@@ -4,15 +4,15 @@ import contextlib
 import contextvars
 import sys
 from collections.abc import Callable, Iterator, Mapping
-from types import FunctionType, ModuleType
+from types import FunctionType
 from typing import Any, NoReturn
 
 import pytest
 
+from fencepost.base.private import Library
 from fencepost.findings.traces import EffectCall
 from fencepost.program.attributes import patch_permanently
 from fencepost.program.effect_log import describe_arguments, idempotency_key
-from fencepost.program.imports import when_imported
 from fencepost.web.adapters.patchers import MOCK_MODULES
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.link import Link
@@ -21,7 +21,7 @@ from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, Queued
 
 class EffectReporter:
     def __init__(self, link: Link) -> None:
-        self._link = link
+        self.link = link
         self._is_within_effect = contextvars.ContextVar("is_within_effect", default=False)
 
     def report(
@@ -35,10 +35,10 @@ class EffectReporter:
         """Take a step with an effect. ``key`` is its idempotency key, unless that is among the arguments."""
         if not self._is_within_effect.get():
             call = EffectCall(name, tuple(describe_arguments(arguments)), key or idempotency_key(dict(arguments)))
-            self._link.ask(Effect(kind, call, request_stack(), task))
+            self.link.ask(Effect(kind, call, request_stack(), task))
 
     def report_mocked_lock(self, name: str) -> None:
-        self._link.ask(MockedLock(name))
+        self.link.ask(MockedLock(name))
 
     @contextlib.contextmanager
     def in_test_double(self, *, is_effect: bool) -> Iterator[None]:
@@ -56,23 +56,18 @@ class EffectReporter:
             self._is_within_effect.reset(token)
 
     def give_up(self, reason: str) -> NoReturn:
-        self._link.give_up(reason)
+        self.link.give_up(reason)
 
 
-def on_import(name: str, hook: Callable[[Any], None]) -> None:
-    """Call ``hook`` with a module, now or as soon as it is imported."""
+def patch_unless_mocked(module: Any, owner: Any, name: str, method: Callable[..., Any]) -> None:
+    """Patch a class that was found in ``module``, where the test may have put a mock, or a fake with fewer methods.
 
-    def patch(module: ModuleType) -> contextlib.nullcontext[None]:
-        hook(module)
-        return contextlib.nullcontext()
-
-    when_imported(name, patch)
-
-
-def patch_unless_mocked(owner: Any, name: str, method: Callable[..., Any]) -> None:
-    """Leave a mock of the test in place. The test may depend on its result, and mocks are watched anyway."""
+    A mock stays in place. The test may depend on its result, and mocks are watched anyway.
+    """
     if not is_mock(owner) and not is_mock(getattr(owner, name, None)):
-        patch_permanently(owner, name, method, create=True)
+        library = Library.of(owner)
+        is_fake = library is None or library != Library.of(module)
+        patch_permanently(owner, name, method, create=is_fake)
 
 
 def is_mock(value: object) -> bool:

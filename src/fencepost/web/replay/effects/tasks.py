@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 
 from fencepost.web.adapters.tasks import celery, django_tasks, dramatiq, huey, rq
 from fencepost.web.data.units import Unit
-from fencepost.web.replay.effects.reporter import EffectReporter, on_import, patch_unless_mocked
+from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind, QueuedTask
 
 _DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
@@ -49,15 +49,15 @@ class PendingResult:
 
 
 def stub(reporter: EffectReporter) -> None:
-    on_import("celery.app.task", functools.partial(_stub_celery_tasks, reporter))
-    on_import("celery.app.base", functools.partial(_stub_celery_apps, reporter))
-    on_import("celery.canvas", functools.partial(_stub_celery_workflows, reporter))
-    on_import("rq.queue", functools.partial(_stub_rq, reporter))
-    on_import("dramatiq.actor", functools.partial(_stub_dramatiq, reporter))
-    on_import("huey.api", functools.partial(_stub_huey, reporter))
+    reporter.link.on_import("celery.app.task", functools.partial(_stub_celery_tasks, reporter))
+    reporter.link.on_import("celery.app.base", functools.partial(_stub_celery_apps, reporter))
+    reporter.link.on_import("celery.canvas", functools.partial(_stub_celery_workflows, reporter))
+    reporter.link.on_import("rq.queue", functools.partial(_stub_rq, reporter))
+    reporter.link.on_import("dramatiq.actor", functools.partial(_stub_dramatiq, reporter))
+    reporter.link.on_import("huey.api", functools.partial(_stub_huey, reporter))
     for package in ("django.tasks", "django_tasks"):
-        on_import(f"{package}.signals", functools.partial(_watch_django_tasks, reporter))
-        on_import(f"{package}.backends.immediate", functools.partial(_stub_immediate_backend, package))
+        reporter.link.on_import(f"{package}.signals", functools.partial(_watch_django_tasks, reporter))
+        reporter.link.on_import(f"{package}.backends.immediate", functools.partial(_stub_immediate_backend, package))
 
 
 def celery_task(task: Any, args: Any = None, kwargs: Any = None, *_: object, **options: object) -> QueuedTask | None:
@@ -102,14 +102,14 @@ def _stub_celery_tasks(reporter: EffectReporter, module: Any) -> None:
     def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, task.name, task, arguments, options)
 
-    patch_unless_mocked(module.Task, "apply_async", apply_async)
+    patch_unless_mocked(module, module.Task, "apply_async", apply_async)
 
 
 def _stub_celery_apps(reporter: EffectReporter, module: Any) -> None:
     def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> PendingResult:
         return _enqueue_celery(reporter, name, celery.registered(app, name), arguments, options)
 
-    patch_unless_mocked(module.Celery, "send_task", send_task)
+    patch_unless_mocked(module, module.Celery, "send_task", send_task)
 
 
 def _stub_celery_workflows(reporter: EffectReporter, canvas: Any) -> None:
@@ -117,7 +117,7 @@ def _stub_celery_workflows(reporter: EffectReporter, canvas: Any) -> None:
         return _enqueue(reporter, workflow.task)
 
     for workflow in (canvas._chain, canvas.group, canvas.chord):  # noqa: SLF001 - `a | b` makes a `_chain`
-        patch_unless_mocked(workflow, "apply_async", apply_async)
+        patch_unless_mocked(canvas, workflow, "apply_async", apply_async)
 
 
 def _stub_rq(reporter: EffectReporter, module: Any) -> None:
@@ -130,8 +130,8 @@ def _stub_rq(reporter: EffectReporter, module: Any) -> None:
         _enqueue(reporter, job.func_name, job.args, job.kwargs)
         return job
 
-    patch_unless_mocked(module.Queue, "enqueue_job", enqueue_job)
-    patch_unless_mocked(module.Queue, "schedule_job", schedule_job)
+    patch_unless_mocked(module, module.Queue, "enqueue_job", enqueue_job)
+    patch_unless_mocked(module, module.Queue, "schedule_job", schedule_job)
 
 
 def _stub_dramatiq(reporter: EffectReporter, module: Any) -> None:
@@ -141,7 +141,7 @@ def _stub_dramatiq(reporter: EffectReporter, module: Any) -> None:
         _enqueue(reporter, actor.actor_name, message.args, message.kwargs, queued=None if delay else queued)
         return message
 
-    patch_unless_mocked(module.Actor, "send_with_options", send_with_options)
+    patch_unless_mocked(module, module.Actor, "send_with_options", send_with_options)
 
 
 def _stub_huey(reporter: EffectReporter, module: Any) -> None:
@@ -151,7 +151,7 @@ def _stub_huey(reporter: EffectReporter, module: Any) -> None:
         queued = None if task.eta else _queued(task.name, huey.call_of, queue.name, queue.serialize_task(task))
         return _enqueue(reporter, task.name, task.args, task.kwargs, task_id=task.id, queued=queued)
 
-    patch_unless_mocked(module.Huey, "enqueue", enqueue)
+    patch_unless_mocked(module, module.Huey, "enqueue", enqueue)
 
 
 def _watch_django_tasks(reporter: EffectReporter, signals: Any) -> None:
@@ -177,4 +177,4 @@ def _stub_immediate_backend(package: str, module: Any) -> None:
         vars(dummy).update(vars(backend))
         return dummy.enqueue(*arguments, **options)
 
-    patch_unless_mocked(module.ImmediateBackend, "enqueue", enqueue)
+    patch_unless_mocked(module, module.ImmediateBackend, "enqueue", enqueue)
