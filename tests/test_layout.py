@@ -1,4 +1,4 @@
-"""Rules for imports, besides the layers that import-linter enforces."""
+"""Rules for imports and patches, besides the layers that import-linter enforces."""
 
 import ast
 import graphlib
@@ -52,6 +52,22 @@ MAY_USE_LINUX = (
     "fencepost.web.replay.limits",
     "fencepost.gate.workers",
 )
+
+MAY_SET_ATTRIBUTES = {
+    "fencepost.program.attributes": {"setattr", "delattr", "context.__enter__"},  # the mechanism
+    "fencepost.base.declarations": {"setattr"},  # marks a decorated function
+    "fencepost.base.pytest_private": {"setattr"},  # copies the id of a test
+    "fencepost.gate.exercises.exercise": {"setattr"},  # gives a check file its solution
+    "fencepost.gate.target.environment": {"guard.import_storage"},  # our own object
+    "fencepost.gate.target.module_state": {"setattr"},  # restores variables
+    "fencepost.web.adapters.orms.django": {"setattr"},  # changes settings
+    "fencepost.web.replay.redis_clients": {"setattr"},  # disconnects a connection
+    # These set a callback.
+    "fencepost.program.effect_log": {"EFFECT_LOG.at_point"},
+    "fencepost.schedules.memory_locks": {"frame.f_trace"},
+    "fencepost.storage.sqlite.database": {"connection.text_factory"},
+}
+MEANT_FOR_ASSIGNMENT = ("self.", "sys.", "tempfile.tempdir", "threading.excepthook")
 
 
 def modules_in_package():
@@ -118,6 +134,29 @@ def test_what_needs_linux_stays_in_its_modules():
     found = {module: linux_only_names_in(file) for module, file in MODULES.items()}
     assert {module: names for module, names in found.items() if names and not module.startswith(MAY_USE_LINUX)} == {}
     assert all(any(found[module] for module in found if module.startswith(prefix)) for prefix in MAY_USE_LINUX)
+
+
+def possible_patches_in(file):
+    """Return the uses of ``setattr`` and the like, and the assignments of a function or to something imported."""
+    nodes = list(ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
+    imported = {node.asname or node.name for node in nodes if isinstance(node, ast.alias) and not node.name.isupper()}
+    methods = {child for node in nodes if isinstance(node, ast.ClassDef) for child in node.body}
+    functions = {node.name for node in {*nodes} - methods if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
+    found = set()
+    for node in nodes:
+        match node:
+            case ast.Name(id="setattr" | "delattr") | ast.Attribute(attr="__enter__"):
+                found.add(ast.unparse(node))
+            case ast.Assign(targets=[ast.Attribute() as target, *_], value=value):
+                is_function = isinstance(value, ast.Lambda) or ast.unparse(value) in functions
+                if is_function or ast.unparse(target).partition(".")[0] in imported:
+                    found.add(ast.unparse(target))
+    return {name for name in found if not name.startswith(MEANT_FOR_ASSIGNMENT)}
+
+
+def test_patches_go_through_one_module():
+    found = {module: possible_patches_in(file) for module, file in MODULES.items()}
+    assert {module: names for module, names in found.items() if names} == MAY_SET_ATTRIBUTES
 
 
 def test_the_models_of_the_package_are_pure():
