@@ -24,11 +24,12 @@ from fencepost.program.file_calls import (
     lock_file_call,
     os_file_call,
 )
+from fencepost.program.file_events import ENTRY_EVENTS, file_events
 from fencepost.program.file_objects import CompleteScan, FileHook, HookedEntry, HookedFile, buffered_file, flags_of_mode
 
 # A reference in a class, a closure or a default argument bypasses the replacements, but not these audit events.
 AUDITED_FILE_LOCKS = {"fcntl.flock": FileVerb.FLOCK, "fcntl.lockf": FileVerb.LOCKF}
-AUDITED_FILE_CHANGES = ("os.link", "os.mkdir", "os.remove", "os.rename", "os.rmdir", "os.truncate")
+AUDITED_FILE_CHANGES = (ENTRY_EVENTS | file_events(FileVerb.WRITE)) - {"os.symlink"}
 
 
 class FilePatchThread(threading.local):

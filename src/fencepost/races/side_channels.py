@@ -17,6 +17,8 @@ from typing import Any
 from fencepost.base.patching import audit_hook
 from fencepost.base.private import Library, patched_on_import
 from fencepost.program.attributes import patched
+from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_events import FILE_EVENTS, file_events
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Gap
 
@@ -25,8 +27,7 @@ _CACHE_WRITES = ("add", "set", "set_many", "delete", "delete_many", "clear", "to
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _NO_DIRECTORY = -1  # the `dir_fd` in an audit event
-_PATH_POSITIONS = {"open": 0, "os.remove": 0, "os.rmdir": 0, "os.link": 1, "os.rename": 1, "os.symlink": 1}
-"""For each audit event, which argument names the file that it uses."""
+_WATCHED_EVENTS = {"open", *file_events(FileVerb.DELETE, FileVerb.LINK, FileVerb.RENAME)}
 
 
 @dataclass(frozen=True)
@@ -58,7 +59,7 @@ def noting_side_channels(actor_count: int) -> Iterator[None]:
     """Within the context, give an execution a gap if one of its actors uses shared state."""
     uses = _Uses(actor_count)
     with contextlib.ExitStack() as stack:
-        stack.enter_context(audit_hook(uses.note_file_event, _PATH_POSITIONS))
+        stack.enter_context(audit_hook(uses.note_file_event, _WATCHED_EVENTS))
         for client in _CLIENTS:
             stack.enter_context(patched_on_import(client.module, functools.partial(_watching, client, uses)))
         yield
@@ -87,7 +88,7 @@ class _Uses:
     def note_file_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event != "open" and arguments[-1] != _NO_DIRECTORY:
             return  # a name within a directory, as `rmtree` passes it, does not identify a file
-        file = arguments[_PATH_POSITIONS[event]]
+        file = arguments[0 if event == "open" else FILE_EVENTS[event].paths[-1].position]
         if not isinstance(file, int) and file != os.devnull:
             writes = event != "open" or bool(arguments[2] & _WRITING_FLAGS)
             self.note(Gap.SHARED_FILE, os.fsdecode(file), writes=writes)

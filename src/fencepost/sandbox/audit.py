@@ -13,6 +13,8 @@ from typing import Any, NoReturn
 from fencepost.base.heap import instances_of
 from fencepost.base.host.processes import process_tree
 from fencepost.program.attributes import patch_permanently
+from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_events import ENTRY_EVENTS, FILE_EVENTS, file_events
 from fencepost.program.file_patch import ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.sandbox import kernel
@@ -21,23 +23,7 @@ from fencepost.sandbox.permit import Permit
 
 WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
-# For each event, the position of each path among its arguments, and that of the path's `dir_fd`.
-_CONTENT_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {
-    "os.chmod": [(0, 2)],
-    "os.chown": [(0, 3)],
-    "os.removexattr": [(0, None)],
-    "os.setxattr": [(0, None)],
-    "os.truncate": [(0, None)],
-    "os.utime": [(0, 3)],
-}
-_ENTRY_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {  # these change a symbolic link itself
-    "os.link": [(0, 2), (1, 3)],
-    "os.mkdir": [(0, 2)],
-    "os.remove": [(0, 1)],
-    "os.rename": [(0, 2), (1, 3)],
-    "os.rmdir": [(0, 1)],
-    "os.symlink": [(1, 2)],
-}
+_CHANGING_EVENTS = FILE_EVENTS.keys() - file_events(FileVerb.LIST)
 _PROGRAM_EVENTS = frozenset({"subprocess.Popen", "os.system", "os.exec", "os.posix_spawn"})
 _LOOKUP_EVENTS = frozenset({"socket.gethostbyname", "socket.gethostbyaddr"})
 _SENDING_EVENTS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
@@ -101,7 +87,7 @@ class Sandbox:
         if event == "open":
             if arguments[2] & WRITING_FLAGS and not isinstance(arguments[0], int):
                 self._check_file(_real_path(os.fsdecode(arguments[0])))
-        elif event in _CONTENT_EVENTS or event in _ENTRY_EVENTS:
+        elif event in _CHANGING_EVENTS:
             self._check_file_event(event, arguments)
         elif event in ("fcntl.flock", "fcntl.lockf"):
             self._check_file(_path_of(arguments[0]), "locks")
@@ -113,11 +99,11 @@ class Sandbox:
             self._check_process_event(event, arguments)
 
     def _check_file_event(self, event: str, arguments: Sequence[Any]) -> None:
-        for path_index, directory_index in _CONTENT_EVENTS.get(event) or _ENTRY_EVENTS[event]:
+        for path_index, directory_index in FILE_EVENTS[event].paths:
             path = _joined(None if directory_index is None else arguments[directory_index], arguments[path_index])
             if event == "os.mkdir" and _is_real_directory(path):  # as in `makedirs(exist_ok=True)`
                 continue
-            if event in _ENTRY_EVENTS:
+            if event in ENTRY_EVENTS:
                 parent, name = os.path.split(path.rstrip("/"))
                 self._check_file(os.path.normpath(os.path.join(_real_path(parent), name)))
             else:

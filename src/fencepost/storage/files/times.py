@@ -14,6 +14,8 @@ from typing import Any
 
 from fencepost.base.patching import audit_hook, like_builtin
 from fencepost.program.attributes import patched
+from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_events import ENTRY_EVENTS, file_events
 from fencepost.program.file_patch import ignoring_files
 from fencepost.storage.files.trace import record_stat
 from fencepost.storage.interception.base import Interceptor
@@ -28,8 +30,8 @@ REAL_TIME_WINDOW_NS = 3600 * NS_PER_S
 
 _STAT_FUNCTIONS = ("stat", "lstat", "fstat")
 _TIME_FIELDS = ("st_atime", "st_mtime", "st_ctime")  # the last items of a `stat_result`
-_LINK_EVENTS = ("os.link", "os.symlink")  # their second argument is the new file
-_RELEVANT_AUDIT_EVENTS = frozenset({"open", "os.mkdir", "os.rename", "os.scandir", "os.utime", *_LINK_EVENTS})
+_LINK_EVENTS = file_events(FileVerb.LINK)  # their second argument is the new file
+_RELEVANT_AUDIT_EVENTS = {"open", "os.scandir", "os.utime", *ENTRY_EVENTS} - file_events(FileVerb.DELETE)
 _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 
 

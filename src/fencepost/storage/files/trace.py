@@ -7,6 +7,8 @@ from typing import Any
 from fencepost.base.patching import audit_hook
 from fencepost.findings.traces import FileAction, FileOperation
 from fencepost.program.data_files import DATABASE_NAME
+from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_events import file_events
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.tracing import is_recording, record
 
@@ -14,17 +16,16 @@ DATA = "data"
 """What a report calls the path that ``open`` receives."""
 
 _STEM = DATABASE_NAME.removesuffix("db")
-_ACTIONS = {
-    "os.link": FileAction.LINK,
-    "os.listdir": FileAction.LIST,
-    "os.mkdir": FileAction.CREATE,
-    "os.remove": FileAction.DELETE,
-    "os.rename": FileAction.RENAME,
-    "os.rmdir": FileAction.DELETE_DIRECTORY,
-    "os.scandir": FileAction.LIST,
-    "os.symlink": FileAction.LINK,
-    "os.truncate": FileAction.TRUNCATE,
+_ACTIONS_BY_VERB = {
+    FileVerb.CREATE: FileAction.CREATE,
+    FileVerb.DELETE: FileAction.DELETE,
+    FileVerb.LINK: FileAction.LINK,
+    FileVerb.LIST: FileAction.LIST,
+    FileVerb.RENAME: FileAction.RENAME,
+    FileVerb.WRITE: FileAction.TRUNCATE,
 }
+_ACTIONS = {event: action for verb, action in _ACTIONS_BY_VERB.items() for event in file_events(verb)}
+_ACTIONS["os.rmdir"] = FileAction.DELETE_DIRECTORY
 
 
 class FileTraceInterceptor(Interceptor):
