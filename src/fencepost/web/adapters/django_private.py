@@ -12,11 +12,11 @@ DJANGO = Library("Django", "django")
 
 # Methods that are wrapped for all connections. The public `execute_wrapper` is for one, and does not see a commit.
 DRIVER_CALLS = ("_execute", "_executemany")
-"""Of ``CursorWrapper``."""
+"""The methods of ``CursorWrapper`` that call the driver."""
 EXECUTE_WITH_WRAPPERS = "_execute_with_wrappers"
-"""Of ``CursorWrapper``."""
+"""The method of ``CursorWrapper`` behind both ``execute`` and ``executemany``."""
 TRANSACTION_ENDS = ("_commit", "_rollback")
-"""Of ``BaseDatabaseWrapper``."""
+"""The methods of ``BaseDatabaseWrapper`` that end a transaction."""
 VIEW_CALLERS = ("_get_response", "_get_response_async")
 """Methods of ``BaseHandler``, which are looked for in stacks."""
 
@@ -31,7 +31,7 @@ def check_for_recording(cursors: type) -> None:
 
 
 def check_for_replays() -> None:
-    """Call this before any replay, in which the application could catch the error."""
+    """Check what a replay needs. Call this before any replay, in which the application could catch the error."""
     DJANGO.require(django_module("db.backends.utils").CursorWrapper, EXECUTE_WITH_WRAPPERS)
     DJANGO.require(django_module("db.backends.base.base").BaseDatabaseWrapper, *TRANSACTION_ENDS)
     DJANGO.require(django_module("core.handlers.base").BaseHandler, *VIEW_CALLERS)
@@ -42,19 +42,19 @@ def check_for_replays() -> None:
 
 
 def forget_connections(handler: Any) -> object:
-    """Forget those of all threads, without closing them. Return what holds them."""
+    """Forget the connections of all threads, without closing them. Return what holds them."""
     inherited = DJANGO.get(handler, "_connections")
     handler._connections = type(handler)()._connections
     return inherited
 
 
 def existing_connection(handler: Any, alias: str) -> Any:
-    """Return None rather than create one."""
+    """Return the connection with this alias, or None rather than create one."""
     return getattr(DJANGO.get(handler, "_connections"), alias, None)
 
 
 def undo_overridden_settings() -> None:
-    """Only an override itself has a public way to undo it."""
+    """Undo every ``override_settings``. Only an override itself has a public way to undo it."""
     conf = django_module("conf")
     holder = DJANGO.get(conf.settings, "_wrapped")
     while isinstance(getattr(holder, "default_settings", None), conf.Settings | conf.UserSettingsHolder):
@@ -63,7 +63,7 @@ def undo_overridden_settings() -> None:
 
 
 def template_backends() -> list[Any]:
-    """The public ``all`` would create the missing ones."""
+    """Return the template backends that exist so far. The public ``all`` would create the missing ones."""
     templates = sys.modules.get("django.template")
     return list(DJANGO.get(templates.engines, "_engines").values()) if templates else []
 
@@ -79,7 +79,7 @@ def cache_entries(cache: Any) -> list[tuple[str, Any, Any]]:
 
 
 def store_cache_entry(cache: Any, key: str, value: object, expires_at: float | None) -> None:
-    """A value of None deletes the entry."""
+    """Write an entry of a ``LocMemCache``. A value of None deletes the entry."""
     if value is None:
         cache._delete(key)
     else:

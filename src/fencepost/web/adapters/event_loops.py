@@ -10,6 +10,6 @@ ResultT = TypeVar("ResultT")
 
 
 def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT], context: Context | None = None) -> ResultT:
-    """A fork needs a new thread for that: the forking one may be in the middle of another event loop."""
+    """Run a coroutine in a new thread. The thread that has forked may be in the middle of another event loop."""
     with ThreadPoolExecutor(max_workers=1) as thread:
         return thread.submit((context or Context()).run, asyncio.run, coroutine).result()

@@ -17,6 +17,8 @@ MOCK_MODULES = ("unittest.mock", "mock.mock")
 
 @dataclass(frozen=True, eq=False)
 class Replacement:
+    """An attribute that a test has patched, with its original value."""
+
     owner: Any
     attribute: str
     original: Any
@@ -27,7 +29,7 @@ class Replacement:
 
     @property
     def module(self) -> str:
-        """Where the original is defined."""
+        """The module that defines the original."""
         kind = type(self.original)
         if issubclass(kind, types.ModuleType):
             return str(self.original.__name__)
@@ -35,7 +37,7 @@ class Replacement:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Such as ``("Charge", "create")``."""
+        """The parts of the attribute's name, such as ``("Charge", "create")``."""
         if issubclass(type(self.owner), types.ModuleType):
             return (self.attribute,)
         has_name = issubclass(type(self.owner), type) or type(self.owner).__name__ == "PromiseProxy"  # a Celery task
@@ -44,7 +46,7 @@ class Replacement:
 
 
 def find_replacements() -> list[Replacement]:
-    """Ask the garbage collector, so that the test process needs no hook."""
+    """Return what the test has patched. This asks the garbage collector, so that the test process needs no hook."""
     found = []
     for patcher in active_patchers():
         if isinstance(patcher, pytest.MonkeyPatch):

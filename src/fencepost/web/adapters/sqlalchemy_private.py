@@ -16,7 +16,7 @@ FLUSH = "_flush"
 """A method of ``Session``, which is looked for in stacks."""
 
 Wrap = Callable[[Callable[..., Any]], Callable[..., Any]]
-"""Takes a method, and returns its replacement."""
+"""A function that takes a method, and returns its replacement."""
 
 
 def check_for_replays() -> None:
@@ -42,13 +42,13 @@ def live_sessions() -> list[Any]:
 
 
 def pending_states(session: Any) -> list[Any]:
-    """Unlike ``Session.new`` and the like, this does not touch the objects of the application."""
+    """Return the states with unflushed changes. Unlike ``Session.new``, this touches no object of the application."""
     SQLALCHEMY.require(session, "_new", "_deleted")
     return [*session._new, *session._deleted, *SQLALCHEMY.get(session.identity_map, "_modified")]
 
 
 def forget_transaction(session: Any) -> object:
-    """Return the transaction. The public methods would end it, on the connection of the test."""
+    """Detach and return a session's transaction. The public methods would end it, on the connection of the test."""
     SQLALCHEMY.require(session, "_transaction", "_nested_transaction")
     SQLALCHEMY.require(session, "_flushing", "_expunge_states", "_new", "_deleted")
     if not _is_version_1():  # the first releases of 1.4 do without it
@@ -70,12 +70,12 @@ def refreshed_state(execution: Any) -> Any:
 
 
 def wrap_connection_for_bind(wrap: Wrap) -> None:
-    """A flush does not call ``Session.connection``."""
+    """Wrap the method that gives a session its connection. A flush does not call ``Session.connection``."""
     _wrap(SQLALCHEMY.module("sqlalchemy.orm").SessionTransaction, "_connection_for_bind", wrap)
 
 
 def wrap_modified_event(wrap: Wrap) -> None:
-    """No public event covers all attributes."""
+    """Wrap the method that notes a changed attribute. No public event covers all attributes."""
     _wrap(SQLALCHEMY.module("sqlalchemy.orm.state").InstanceState, "_modified_event", wrap)
 
 
@@ -88,7 +88,10 @@ def _wrap(owner: type, name: str, wrap: Wrap) -> None:
 
 
 def is_connected(connection: Any) -> bool:
-    """A connection whose constructor has failed lacks the attribute, so look for that in the constructor's code."""
+    """Return whether a connection holds one of the driver.
+
+    If its constructor has failed, it lacks the attribute, so look for a rename in the constructor's code.
+    """
     constructor = SQLALCHEMY.module("sqlalchemy.engine").Connection.__init__
     if "_dbapi_connection" in vars(connection):
         return bool(connection._dbapi_connection)
@@ -133,7 +136,7 @@ def json_functions(dialect: Any) -> tuple[object, object]:
 
 
 def _is_supported(dialect: Any) -> bool:
-    """A project may have an engine for another database, which the request does not use."""
+    """Return whether a dialect can be replayed. A project may have other engines, which the request does not use."""
     return dialect.name in ("postgresql", "sqlite")
 
 

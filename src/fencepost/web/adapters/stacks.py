@@ -22,18 +22,18 @@ _VIEW_CALLERS = frozenset(
         ("flask.app", "dispatch_request"),
     }
 )
-"""Further out, there is only middleware that has passed the request on."""
+"""The functions at which a stack ends. Further out, there is only middleware that has passed the request on."""
 _FRAMEWORKS = frozenset(
     {"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"}
     | {"celery", "click", "django_tasks", "dramatiq", "huey", "rq"}
 )
 _FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", sqlalchemy_private.FLUSH))
-"""A listener for all flushes, as for an audit log, has the same lines at every endpoint."""
+"""The frames that call a listener for all flushes, as for an audit log. Its lines are the same at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")
 _LANDMARK_MODULES = frozenset(module for module, _ in (*_VIEW_CALLERS, *_FLUSH_EVENT, _THREAD_ENTRY))
 
 _irrelevant_paths: set[str] = set()
-"""Most frames are in these. They are skipped early, because in a replay each use of ``f_code`` calls the audit hook."""
+"""The files whose frames are skipped early, as most are: in a replay, each use of ``f_code`` calls the audit hook."""
 
 _awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=())
 """The lines that wait for ``sync_to_async``, through which Django's asynchronous methods execute their statements."""
@@ -87,7 +87,10 @@ def passing_to_threads(variable: ContextVar[Any], compute: Callable[[], object])
 
 
 def _frames() -> Iterator[FrameType]:
-    """SQLAlchemy runs the statements of a coroutine in a greenlet, whose frames do not lead to that coroutine."""
+    """Yield the frames of the caller, and then those of its parent greenlets.
+
+    SQLAlchemy runs the statements of a coroutine in a greenlet, whose frames do not lead to that coroutine.
+    """
     greenlets = sys.modules.get("greenlet")
     greenlet = greenlets.getcurrent() if greenlets else None
     frame: FrameType | None = sys._getframe(1)  # noqa: SLF001 - documented

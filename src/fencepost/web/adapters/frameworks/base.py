@@ -15,7 +15,7 @@ from fencepost.web.data.recordings import WITH_ERRORS
 from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind
 
 NO_ROUTE = "(no route)"
-"""In the name of an endpoint, if the URL matches none."""
+"""The route in the name of an endpoint, if the URL matches none."""
 
 _VARIABLE_SEGMENT = re.compile(r"[^/]*\d[^/]*|[^/]{20,}")
 _WRITING_METHODS = (HTTPMethod.POST, HTTPMethod.PUT, HTTPMethod.PATCH, HTTPMethod.DELETE)
@@ -32,10 +32,12 @@ _REASONS: dict[int, Reason] = {
 
 @dataclass(frozen=True)
 class HttpResponse:
+    """The parts of a response that make up its outcome, in any framework."""
+
     status: int
     location: str = ""
     body: str = field(default="", repr=False)
-    """Empty unless the response is JSON or text."""
+    """The body if it is JSON or text, and otherwise empty."""
     is_json: bool = False
     error: str = ""
     """The exception that the application did not handle, if any."""
@@ -43,7 +45,7 @@ class HttpResponse:
 
     @classmethod
     def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
-        """``headers`` must ignore case, or have its names in lower case."""
+        """Build a response from its raw parts. ``headers`` must ignore case, or have its names in lower case."""
         content_type = headers.get("content-type", "text/plain")
         is_json = "json" in content_type
         is_text = is_json or content_type.startswith("text/") or "xml" in content_type
@@ -51,7 +53,7 @@ class HttpResponse:
         return cls(int(status), headers.get("location", ""), text, is_json)
 
     def outcome(self, operation: Operation | None = None) -> Outcome:
-        """GraphQL and JSON-RPC report their errors in the body, despite the status."""
+        """Classify the response. GraphQL and JSON-RPC report their errors in the body, despite the status."""
         may_hide_errors = operation is not None and self.is_json and self.status < HTTPStatus.MULTIPLE_CHOICES
         errors = error_codes_in(self.body) if may_hide_errors else frozenset()
         target = urlsplit(self.location)
@@ -87,13 +89,13 @@ def server_error(error: BaseException) -> HttpResponse:
 
 
 class HttpRequest(ABC):
-    """Implements ``Unit``, together with the subclass for a framework."""
+    """An HTTP request as a ``Unit``. Each framework has a subclass."""
 
     kind = UnitKind.REQUEST
     delivery = Delivery()
     operation: Operation | None
     status: int | None = None
-    """The hook sets this once the application has responded to the test."""
+    """The status of the response to the test, once the hook has seen it."""
 
     @property
     @abstractmethod

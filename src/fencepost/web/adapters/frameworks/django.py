@@ -1,4 +1,4 @@
-"""Django. Its test clients, those of Django REST framework and WebTest all pass through ``BaseHandler``."""
+"""The adapter for Django. Its test clients, those of REST framework and WebTest all pass through ``BaseHandler``."""
 
 import contextlib
 import functools
@@ -65,7 +65,10 @@ def response_of(response: Any) -> HttpResponse:
 
 
 def _peek_body(request: Any) -> bytes:
-    """``request.body`` would change how uploads are parsed and limited, and no public attribute leads to the source."""
+    """Return the start of the body without consuming it.
+
+    ``request.body`` would change how uploads are parsed and limited, and no public attribute leads to the source.
+    """
     stream = request._stream  # noqa: SLF001 - see above
     if limited_read := getattr(stream, "_read", None):  # a LimitedStream
         stream = limited_read.__self__
@@ -76,6 +79,8 @@ def _peek_body(request: Any) -> bytes:
 
 @dataclass
 class _Request(HttpRequest):
+    """A request that has reached a handler of Django."""
+
     request: Any
     operation: Operation | None
     serve: Callable[[], Any]
@@ -93,7 +98,7 @@ class _Request(HttpRequest):
         return contextlib.nullcontext()
 
     def respond(self, _production: Production) -> HttpResponse:
-        """The settings have been applied along with those of the database."""
+        """Serve the request again. The settings have been applied along with those of the database."""
         errors = []
 
         def note_error(**_: object) -> None:

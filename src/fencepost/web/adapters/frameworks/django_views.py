@@ -36,6 +36,8 @@ UNRECORDED = Unsuitable(
 
 
 class DirectCalls:
+    """Records the class-based views that a test calls directly, and names the views that it cannot record."""
+
     def __init__(self, record: Record, test_file: Callable[[], str]) -> None:
         """``test_file`` returns the path of the file that contains the running test."""
         self._record = record
@@ -43,7 +45,7 @@ class DirectCalls:
         self._awaiting_view: ContextVar[str | None] = ContextVar("awaiting_view", default=None)
         """The name of the asynchronous view that is waiting for ``sync_to_async``, if any."""
         self._requests: weakref.WeakSet[Any] = weakref.WeakSet()
-        """Those that a factory has made. As long as there is none, views are left alone."""
+        """The requests that a factory has made. As long as there is none, views are left alone."""
 
     @contextlib.contextmanager
     def hook(self, module: Any) -> Iterator[None]:
@@ -87,7 +89,7 @@ class DirectCalls:
         return self._awaiting_view.get() or name
 
     def _belongs_to_test(self, frame: FrameType) -> bool:
-        """A test, its helpers and its fixtures may also take a request and write, but they are not views."""
+        """Return whether a frame is of a test, its helpers or its fixtures, which may take a request like a view."""
         is_called_by_pytest = frame.f_back is not None and _module_of(frame.f_back).startswith("_pytest.")
         return is_called_by_pytest or frame.f_code.co_filename == self._test_file()
 
@@ -107,7 +109,10 @@ class DirectCalls:
         return None
 
     def _is_from_factory(self, value: object) -> bool:
-        """The value may be anything, such as a lazy object that runs a query if it is hashed."""
+        """Return whether a value is a request from a factory, by identity.
+
+        The value may be anything, such as a lazy object that runs a query if it is hashed.
+        """
         return any(value is request for request in list(self._requests))
 
     def _recording(self, view: Any, dispatch: Callable[..., Any]) -> Callable[..., Any]:
@@ -138,6 +143,8 @@ def _name_of(view: object) -> str:
 
 @dataclass
 class _Call(HttpRequest):
+    """A direct call of a class-based view."""
+
     view: Any
     dispatch: Callable[..., Any]
     request: Any
@@ -151,7 +158,7 @@ class _Call(HttpRequest):
 
     @property
     def route(self) -> str:
-        """The path of such a request is arbitrary, so the view stands for it."""
+        """The name of the view, since the path of such a request is arbitrary."""
         name = _name_of(self.view)
         action = getattr(self.view, "action_map", {}).get(self.method.lower())  # of a ViewSet of REST framework
         return f"{name}.{action}" if action else name
@@ -160,7 +167,7 @@ class _Call(HttpRequest):
         return contextlib.nullcontext()
 
     def respond(self, _production: Production) -> HttpResponse:
-        """As in the test, no middleware runs. But ``ATOMIC_REQUESTS`` applies, as it would in production."""
+        """Call the view again: without middleware, as in the test, but with ``ATOMIC_REQUESTS``, as in production."""
         dispatch = importlib.import_module("django.core.handlers.base").BaseHandler().make_view_atomic(self.dispatch)
         try:
             response = dispatch(self.request, *self.arguments, **self.options)

@@ -1,4 +1,4 @@
-"""Flask. Every client calls the application object, as a WSGI server does."""
+"""The adapter for Flask. Every client calls the application object, as a WSGI server does."""
 
 import contextlib
 import functools
@@ -26,7 +26,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
 
     @functools.wraps(preprocess)
     def noting_route(app: Any) -> Any:
-        """A signal would need blinker, which is optional before Flask 2.3."""
+        """Note the route of the request. A signal would need blinker, which is optional before Flask 2.3."""
         recorded = current.get()
         if recorded is not None and recorded.rule is None and flask.request.url_rule is not None:
             recorded.rule = flask.request.script_root + flask.request.url_rule.rule
@@ -62,6 +62,8 @@ def _operation_of(environ: dict[str, Any]) -> Operation | None:
 
 @dataclass
 class _Request(HttpRequest):
+    """A request to a Flask application."""
+
     application: Callable[..., Any]
     app: Any
     environ: dict[str, Any]
@@ -87,7 +89,7 @@ class _Request(HttpRequest):
         send = signal.send
 
         def noting_error(*sender: object, exception: BaseException, **options: object) -> Any:
-            """To connect to the signal would need blinker."""
+            """Note an unhandled exception. To connect to the signal would need blinker."""
             errors.append(server_error(exception))
             return send(*sender, exception=exception, **options)
 

@@ -18,9 +18,9 @@ class Definition:
     kind: str
     name: str = ""
     fields: set[str] = field(default_factory=set)
-    """Those at the top level, by their own names instead of their aliases."""
+    """The top-level fields, by their own names instead of their aliases."""
     spreads: set[str] = field(default_factory=set)
-    """The names of the fragments that add to them."""
+    """The names of the fragments that add top-level fields."""
 
 
 def selected_operation(document: str, name: object) -> Definition:
@@ -44,6 +44,8 @@ def selected_operation(document: str, name: object) -> Definition:
 
 
 class _Parser:
+    """A parser for the definitions of one document."""
+
     def __init__(self, document: str) -> None:
         self._tokens = (match[0] for match in _TOKEN.finditer(document) if not match[0].startswith("#"))
         self._next = next(self._tokens, "")

@@ -15,14 +15,14 @@ from urllib.parse import parse_qsl
 from fencepost.web.adapters.frameworks.graphql import selected_operation
 
 MAX_BODY_BYTES = 4 * 1024 * 1024
-"""In a longer upload, the operation comes before the files."""
+"""How much of a body is read. In a longer upload, the operation comes before the files."""
 
 _PERSISTED_QUERY_KEYS = frozenset({"extensions", "id", "documentId", "doc_id"})
 _GRAPHQL_KEYS = _PERSISTED_QUERY_KEYS | {"query", "variables", "operationName"}
 _JSON_RPC_1_KEYS = frozenset({"method", "params", "id"})
 _NAME = re.compile(r"[\w.:/$-]{1,100}")
 _CODE = re.compile(r"-?\d{1,6}|[A-Za-z_.-]{1,40}")
-"""Anything else may differ from one request to the next."""
+"""The form of an error code. Anything else may differ from one request to the next."""
 _TEXT_PART = re.compile(r'; name="?(\w+)"?\r\n(?:[^\r\n]+\r\n)*\r\n(.*?)\r\n--', re.DOTALL)
 
 
@@ -33,7 +33,7 @@ class Operation:
     names: frozenset[str]
     is_query: bool = False
     is_mutation: bool = False
-    """A method of JSON-RPC is neither, since nothing says whether it is meant to write."""
+    """Whether it is a mutation of GraphQL. Nothing says whether a method of JSON-RPC is meant to write."""
 
     def __str__(self) -> str:
         names = ", ".join(sorted(self.names))
@@ -110,7 +110,10 @@ def error_codes_in(body: str) -> frozenset[str]:
 
 
 def _errors_in(reply: object) -> Iterator[object]:
-    """A payload reports the errors that are part of the schema, in a field such as ``errors`` or ``userErrors``."""
+    """Yield the errors of a reply and of its payloads.
+
+    A payload reports the errors that are part of the schema, in a field such as ``errors`` or ``userErrors``.
+    """
     if not isinstance(reply, dict):
         return
     yield from _as_list(reply.get("error") or [])

@@ -1,4 +1,4 @@
-"""Starlette and FastAPI. Every client calls the application object, as an ASGI server does."""
+"""The adapter for Starlette and FastAPI. Every client calls the application object, as an ASGI server does."""
 
 import asyncio
 import contextlib
@@ -33,7 +33,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
     @functools.wraps(call_router)
     async def routing(router: Any, scope: Scope, receive: Receive, send: Send) -> None:
-        """A middleware may have passed on a copy of the scope, to which the router then adds the route."""
+        """Note the scope to which the router adds the route. A middleware may have passed on a copy."""
         recorded = current.get()
         if recorded is not None and scope.get("path") == recorded.path:
             recorded.routed_scope = scope
@@ -64,7 +64,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
 
 async def _fetch_body(scope: Scope, receive: Receive) -> list[Message] | None:
-    """The client cannot deliver the body to a fork, so fetch it beforehand. Return None for a stream."""
+    """Fetch the body beforehand, since the client cannot deliver it to a fork. Return None for a stream."""
     headers = {name.lower(): value for name, value in scope.get("headers", ())}
     if b"transfer-encoding" in headers:  # it might never end
         return None
@@ -96,6 +96,8 @@ def _beginning_with(messages: list[Message], receive: Receive) -> Receive:
 
 @dataclass
 class _Request(HttpRequest):
+    """A request to a Starlette application."""
+
     application: Callable[[Scope, Receive, Send], Awaitable[None]]
     scope: Scope
     path: str
@@ -128,6 +130,8 @@ class _Request(HttpRequest):
 
 
 class _Client:
+    """The client's end of a replayed ASGI request."""
+
     def __init__(self, body: list[Message], production: Production) -> None:
         self.is_complete = asyncio.Event()
         self._body = body

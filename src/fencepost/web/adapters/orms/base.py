@@ -19,9 +19,9 @@ class OrmStatement:
     sql: str
     orm: OrmName
     database: Hashable
-    """Tells the databases of one ORM apart."""
+    """A key that tells the databases of one ORM apart."""
     vendor: str
-    """Such as ``sqlite`` or ``postgresql``."""
+    """The kind of database, such as ``sqlite`` or ``postgresql``."""
     connection: Any
     """The DB-API connection. What is executed on it directly is hidden from the ORM."""
     obstacle: NotExamined | None = None
@@ -48,7 +48,7 @@ class Address:
 
 
 BeforeStatement = Callable[[CallStack], None]
-"""Takes the lines that lead to the next statement."""
+"""A callback that takes the lines that lead to the next statement."""
 
 
 class Redirection(Protocol):
@@ -58,11 +58,14 @@ class Redirection(Protocol):
     """
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
-        """``settings`` are those of production."""
+        """Point the ORM at the copy. ``settings`` are those of production."""
 
     @staticmethod
     def load_drivers() -> None:
-        """Called before the sandbox is in force: without its binary package, psycopg starts a program to find libpq."""
+        """Import the drivers before the sandbox is in force.
+
+        Without its binary package, psycopg starts a program to find libpq.
+        """
 
     def create_tables(self, snapshot: Snapshot, migration_failure: str) -> OrmSchema:
         """Create those tables of the snapshot that the ORM knows better than the test's database does."""

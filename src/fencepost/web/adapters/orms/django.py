@@ -1,4 +1,4 @@
-"""Django's ORM."""
+"""The adapter for Django's ORM."""
 
 import contextlib
 import functools
@@ -61,7 +61,7 @@ def _statement(wrapper: Any, sql: str) -> OrmStatement:
 
 
 def _text_of(sql: Any, cursor: Any) -> str:
-    """The drivers of PostgreSQL also take bytes, and the objects of their module ``sql``."""
+    """Return a statement as text. PostgreSQL's drivers also take bytes, and the objects of their module ``sql``."""
     if isinstance(sql, bytes):
         return sql.decode(errors="replace")
     if hasattr(sql, "as_string"):
@@ -70,7 +70,7 @@ def _text_of(sql: Any, cursor: Any) -> str:
 
 
 class DjangoRedirection:
-    """Implements ``Redirection``."""
+    """The ``Redirection`` of Django's ORM."""
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
         django_private.check_for_replays()

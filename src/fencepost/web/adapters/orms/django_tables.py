@@ -49,7 +49,7 @@ def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -
 
 
 def _undo_overrides() -> None:
-    """All tests share the tables, so those must not depend on the settings of the one that happens to be first."""
+    """Undo the test's settings. All tests share the tables, which must not depend on the one that comes first."""
     django_private.undo_overridden_settings()
     apps = django_module("apps").apps
     while apps.stored_app_configs:
@@ -59,7 +59,7 @@ def _undo_overrides() -> None:
 
 
 def _undo_mocks() -> None:
-    """A migration may call what this test has replaced."""
+    """Undo the patches of the test. A migration may call what this test has replaced."""
     for patcher in reversed(active_patchers()):
         with contextlib.suppress(Exception):  # if that matters, the migrations fail, and the summary says so
             if isinstance(patcher, pytest.MonkeyPatch):
@@ -115,7 +115,7 @@ def _models_by_table(models: Iterable[Any], tables: Collection[str]) -> dict[str
 
 
 def _create_from_models(connection: Any, models: Iterable[Any]) -> None:
-    """Tests also create tables for themselves, as for unmanaged models."""
+    """Create the tables of these models. Tests also create tables for themselves, as for unmanaged models."""
     # If a model does not suit PostgreSQL, the tables are created from the test database and the types of the fields.
     with contextlib.suppress(django_module("db").Error), connection.schema_editor() as editor:
         for model in models:
@@ -149,7 +149,10 @@ class Extensions:
             self._available = {name for (name,) in cursor.fetchall()}
 
     def create_those_of(self, schema: Schema) -> None:
-        """Migrations may count on an extension that an administrator has created, as in the tests."""
+        """Create the extensions that the database of the tests has.
+
+        Migrations may count on an extension that an administrator has created, as in the tests.
+        """
         definitions = schema.definitions if isinstance(schema, PostgresSchema) else ()
         for statement in [each for definition in definitions for each in definition.statements]:
             if _CREATE_EXTENSION.match(statement):
@@ -195,6 +198,6 @@ class Extensions:
 
 
 def _run(driver: Any, sql: str) -> None:
-    """Django's own savepoints would pass through the wrapper."""
+    """Execute a statement directly on the driver. Django's own savepoints would pass through the wrapper."""
     with driver.cursor() as cursor:
         cursor.execute(sql)

@@ -34,7 +34,7 @@ def _columns_of(scope: Scope, names: Sequence[str]) -> list[tuple[str, ...]]:
 
 
 def _first_branch(scope: Scope) -> Scope:
-    """The other branches of a UNION usually read the same table."""
+    """Return the scope of the first branch of a UNION. The others usually read the same table."""
     query = scope.expression
     while isinstance(query, exp.SetOperation | exp.Subquery):
         query = query.this

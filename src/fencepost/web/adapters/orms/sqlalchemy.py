@@ -1,4 +1,4 @@
-"""SQLAlchemy, with or without asyncio."""
+"""The adapter for SQLAlchemy, with or without asyncio."""
 
 import contextlib
 import importlib
@@ -52,7 +52,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
 
 
 def _database_of(engine: Any) -> Hashable:
-    """A server is left out, since it has many names, and a replica has yet another one."""
+    """Return a key for an engine's database, without the server: that has many names, and a replica another."""
     url = engine.url
     if engine.dialect.name != "sqlite":
         return (engine.dialect.name, url.database)
@@ -62,7 +62,7 @@ def _database_of(engine: Any) -> Hashable:
 
 
 class SqlAlchemyRedirection:
-    """Implements ``Redirection``. It covers every engine, and the connections and sessions that fixtures have made."""
+    """The ``Redirection`` of SQLAlchemy: of every engine, and of the connections and sessions of fixtures."""
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
         sqlalchemy_private.check_for_replays()
@@ -107,7 +107,7 @@ class SqlAlchemyRedirection:
         self._announce(connection, self._changes.stack_for(context) or request_stack())
 
     def _announce_end(self, connection: Any) -> None:
-        """A commit in a dependency of a library has no line of its own."""
+        """Announce the end of a transaction. A commit in a dependency of a library has no line of its own."""
         self._announce(connection, request_stack() or self._last_stack)
 
     def _announce(self, connection: Any, stack: CallStack) -> None:

@@ -14,7 +14,7 @@ from fencepost.web.adapters.stacks import request_stack
 
 
 class ChangeSites:
-    """Once created, it watches all sessions of this process."""
+    """The lines that have changed objects. Once created, it watches all sessions of this process."""
 
     def __init__(self) -> None:
         self._stacks: dict[tuple[str, Any], CallStack] = {}

@@ -19,6 +19,8 @@ _ASYNC_DRIVERS = ("asyncpg", "psycopg")
 
 
 class _Configuration(NamedTuple):
+    """The settings of a stand-in. Engines with equal settings share one."""
+
     driver: str
     is_async: bool
     replaces_sqlite: bool
@@ -30,6 +32,8 @@ class _Configuration(NamedTuple):
 
 
 class StandIns:
+    """The engines that connect to the copy in place of the test's."""
+
     def __init__(self, address: Address, isolation_level: object) -> None:
         self._sqlalchemy: Any = importlib.import_module("sqlalchemy")
         self._address = address
@@ -47,7 +51,7 @@ class StandIns:
         self._inherited: list[object] = []  # a connection that is garbage-collected would be rolled back
 
     def install(self) -> None:
-        """From now on, everything connects to the copy."""
+        """Make every engine and connection use the copy from now on."""
         if any(engine.dialect.name == "sqlite" for engine in self._test_engines):
             self._remove_global_listeners()
         for engine in self._test_engines:
@@ -78,7 +82,7 @@ class StandIns:
         return self._stand_ins[engine]
 
     def bind_for(self, bind: Any) -> Any:
-        """In production, a session is bound to an engine rather than to the connection of a fixture."""
+        """Return the engine in place of a fixture's connection, since production binds a session to an engine."""
         return bind.engine if bind in self._test_connections else bind
 
     def reader(self, *, is_async: bool) -> Any:
@@ -107,7 +111,7 @@ class StandIns:
         patch_permanently(self._sqlalchemy.engine.Engine, name, on_copy)
 
     def _remove_global_listeners(self) -> None:
-        """SQLAlchemy's manual recommends them for executing PRAGMA and BEGIN, which are meant for SQLite."""
+        """Remove the listeners with which SQLAlchemy's manual executes PRAGMA and BEGIN, as they are for SQLite."""
         self._sqlalchemy.pool.Pool.dispatch.connect.clear()
         self._sqlalchemy.engine.Engine.dispatch.begin.clear()
 
@@ -168,7 +172,7 @@ class StandIns:
 
 
 def load_drivers() -> None:
-    """Import those that take the place of SQLite's. The tests have imported any other that a stand-in uses."""
+    """Import the drivers that take the place of SQLite's. The tests have imported any other that a stand-in uses."""
     with contextlib.suppress(UnsupportedStack):  # the request may not need it
         _driver("", is_async=False)
     if "sqlalchemy.ext.asyncio" in sys.modules:
@@ -202,7 +206,7 @@ def _driver(preferred: str, *, is_async: bool) -> str:
 
 @functools.cache
 def _can_import(driver: str) -> bool:
-    """Psycopg can be installed without the libpq that it needs."""
+    """Return whether a driver can be imported. Psycopg can be installed without the libpq that it needs."""
     try:
         importlib.import_module(driver)
     except ImportError:
@@ -211,7 +215,7 @@ def _can_import(driver: str) -> bool:
 
 
 def _connect_once(engine: Any) -> None:
-    """The first connection asks the server about itself, which no replay should repeat."""
+    """Make the first connection of an engine. It asks the server about itself, which no replay should repeat."""
 
     def connect() -> None:
         engine.connect().close()

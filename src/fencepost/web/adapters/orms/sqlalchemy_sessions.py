@@ -14,7 +14,7 @@ from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, call
 
 _OFTEN_REPLACED = ("commit", "rollback", "close", "remove")
-"""Fixtures turn these into a flush, or into nothing, so that they can roll everything back after the test."""
+"""The methods that fixtures turn into a flush, or into nothing, in order to roll everything back after the test."""
 
 _is_flushing_set_up = ContextVar("is_flushing_set_up", default=False)
 
@@ -51,7 +51,7 @@ def _noticing_flush(session: Any, changes: object) -> Callable[..., Any]:
 
 
 def _pending_changes(session: Any) -> dict[int, list[int]]:
-    """Compare by identity, which runs no code of the application."""
+    """Return the unflushed changes as ids, so that comparing them runs no code of the application."""
     states = sqlalchemy_private.pending_states(session)
     return {id(state): [id(state.dict.get(key)) for key in list(state.committed_state)] for state in states}
 

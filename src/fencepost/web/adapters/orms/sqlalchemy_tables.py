@@ -46,7 +46,10 @@ def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
 
 
 def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[int, ...]:
-    """Migrations and reflection leave other tables of the same name, in smaller metadata and with poorer types."""
+    """Rank a ``Table`` by how well it describes a table of the test.
+
+    Migrations and reflection leave other tables of the same name, in smaller metadata and with poorer types.
+    """
     own = {column.name for column in table.columns}
     registries = sqlalchemy_private.mapper_registries()
     is_declarative = any(registry.metadata is table.metadata for registry in registries)
@@ -55,7 +58,7 @@ def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[int
 
 
 class _Compiler:
-    """Leaves out whatever PostgreSQL's dialect cannot express. The definition in SQLite is then used instead."""
+    """A compiler that leaves out what PostgreSQL's dialect cannot express. SQLite's definition is then used."""
 
     def __init__(self, orm_schema: OrmSchema) -> None:
         self._sqlalchemy: Any = importlib.import_module("sqlalchemy")

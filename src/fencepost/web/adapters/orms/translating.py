@@ -17,7 +17,7 @@ from fencepost.web.data.translation import Translator
 
 @contextlib.contextmanager
 def translating(orm: OrmName, translator: Translator) -> Iterator[None]:
-    """This applies to all threads."""
+    """Translate the statements of all threads within the context."""
     if orm is OrmName.DJANGO:
         with _django_statements(translator), _forced_user(translator):
             yield
@@ -59,7 +59,10 @@ class _SwappingCursor:
 
 @functools.cache
 def _result_columns(sql: str, names: Sequence[str]) -> Any:
-    """The parser is large, and would make each fork of the test process slower."""
+    """Call ``result_columns``, which is imported only now.
+
+    The parser is large, and would make each fork of the test process slower.
+    """
     return importlib.import_module("fencepost.web.adapters.orms.result_columns").result_columns(sql, names)
 
 
@@ -83,7 +86,10 @@ def _django_statements(translator: Translator) -> contextlib.AbstractContextMana
 
 
 def _forced_user(translator: Translator) -> contextlib.AbstractContextManager[None]:
-    """After ``force_authenticate``, no statement loads the user. Yet a view may compare it with the owner of a row."""
+    """Return a context in which REST framework authenticates the twin of a forced user.
+
+    After ``force_authenticate``, no statement loads the user. Yet a view may compare it with the owner of a row.
+    """
     requests = sys.modules.get("rest_framework.request")
     if requests is None:
         return contextlib.nullcontext()

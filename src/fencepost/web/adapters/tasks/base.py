@@ -21,17 +21,17 @@ NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
 RETURNS = Outcome(Ending.ACCEPTED, "returns")
 
 _REFUSALS = ("LockError", "RateLimitExceeded", "SystemExit", "TaskLockedException")
-"""These are deliberate although no ``raise`` under test is behind them: a library's lock or limit, or ``sys.exit``."""
+"""The exceptions that are deliberate without a ``raise`` under test: a library's lock or limit, or ``sys.exit``."""
 
 
 @dataclass
 class Call:
-    """Implements ``Unit``."""
+    """The call of a task, a command or a function as a ``Unit``."""
 
     kind: UnitKind
     name: str
     run: Callable[..., object]
-    """Does what production does for one attempt. It may return a coroutine."""
+    """A function that does what production does for one attempt. It may return a coroutine."""
     delivery: Delivery = field(default_factory=Delivery)
     outcome: Outcome | None = None
 
@@ -49,14 +49,17 @@ class Call:
         self.outcome = RETURNS
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
-        """A checkpoint is still in any context that its test has entered."""
+        """Return an empty context. A checkpoint is still in any context that its test has entered."""
         return contextlib.nullcontext()
 
     def replay(self, production: Production) -> Outcome:  # noqa: ARG002 - part of the protocol
         return self._returned(self._attempt())
 
     def failure(self, error: BaseException) -> Outcome:
-        """A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds."""
+        """Classify an exception as a refusal or a failure.
+
+        A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds.
+        """
         if isinstance(error, SystemExit) and not error.code:
             return RETURNS
         name = type(error).__name__
@@ -77,7 +80,7 @@ class Call:
 
 
 Describe = Callable[..., Call | None]
-"""Takes the arguments of a function, and returns the unit that this call is, if any."""
+"""A function that takes the arguments of a call, and returns the unit that this call is, if any."""
 
 
 def recording(function: Callable[..., Any], describe: Describe, record: Record) -> Callable[..., Any]:

@@ -1,4 +1,4 @@
-"""Celery. A test calls a task, or runs it eagerly, which goes through ``Task.apply``."""
+"""The adapter for Celery. A test calls a task, or runs it eagerly, which goes through ``Task.apply``."""
 
 import contextlib
 import functools
@@ -40,7 +40,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         return result
 
     def hook_calls(task_class: type) -> None:
-        """A base class may take a lock in its own ``__call__``, and a checkpoint must come before that."""
+        """Record each ``__call__`` of a class and its bases. One may take a lock, which a checkpoint must precede."""
         for owner in task_class.__mro__:
             if "__call__" in vars(owner) and owner not in hooked:
                 hooked.add(owner)
@@ -61,7 +61,10 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
 
 def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object], **request: object) -> Call:
-    """``request`` has attributes of ``task.request``. Those that are None get their defaults."""
+    """Return the unit for one delivery of a task.
+
+    ``request`` has attributes of ``task.request``. Those that are None get their defaults.
+    """
     given = {name: value for name, value in request.items() if value is not None}
     run = functools.partial(_deliver, task, {"args": args, "kwargs": kwargs, **given})
     return QueuedCall(UnitKind.TASK, task.name, run, _delivery_of(task))
@@ -73,7 +76,10 @@ def registered(app: Any, name: str | None) -> Any:
 
 
 def _describe(task: Any, /, *args: object, **kwargs: object) -> Call | None:
-    """A class that is not registered cannot be sent to a worker. A mixin may also serve other classes."""
+    """Return the unit for a direct call of a registered task, or else None.
+
+    A class that is not registered cannot be sent to a worker. A mixin may also serve other classes.
+    """
     is_task = isinstance(task, importlib.import_module("celery.app.task").Task)
     return call_of(task, args, kwargs) if is_task and registered(task.app, task.name) else None
 
@@ -102,14 +108,17 @@ def _delivery_of(task: Any) -> Delivery:
 
 
 def _is_retried_if_lost(task: Any, retries: int) -> bool:
-    """This follows ``Request.on_failure``. An older release accepts the option, but ignores it."""
+    """Return whether Celery retries a task whose pool process is killed.
+
+    This follows ``Request.on_failure``. An older release accepts the option, but ignores it.
+    """
     is_supported = hasattr(importlib.import_module("celery.app.task").Task, "retry_on_worker_lost")
     has_retries = task.max_retries is None or retries < task.max_retries
     return bool(is_supported and task.retry_on_worker_lost and has_retries)
 
 
 def _deliver(task: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
-    """Run it with its signals and handlers, which may release a lock. Raise the exception with which it fails."""
+    """Run a task with its signals and handlers, which may release a lock. Raise the exception with which it fails."""
     request = {
         "id": attempt.message.id,
         "root_id": recorded.get("id", attempt.message.id),
@@ -163,6 +172,9 @@ def _sending_retries(task: Any, attempt: Attempt) -> patched:
 
 
 def _keeping_request(task: Any) -> patched:
-    """In older releases, an override of ``__call__`` hides the request unless it runs in a worker."""
+    """Return a context in which a new request of the task inherits the fields of the current one.
+
+    In older releases, an override of ``__call__`` hides the request unless it runs in a worker.
+    """
     push = task.push_request
     return patched(task, "push_request", lambda *arguments, **fields: push(*arguments, **vars(task.request) | fields))

@@ -1,4 +1,4 @@
-"""``django.tasks`` and its backport. The immediate backend and the tests both go through ``Task.call``."""
+"""The adapter for ``django.tasks`` and its backport. The immediate backend and the tests go through ``Task.call``."""
 
 import contextlib
 import functools

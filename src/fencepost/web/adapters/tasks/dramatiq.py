@@ -1,4 +1,4 @@
-"""Dramatiq. A worker calls an actor just as a test does."""
+"""The adapter for Dramatiq. A worker calls an actor just as a test does."""
 
 import contextlib
 import functools
@@ -45,7 +45,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
 
 def call_of(fields: Mapping[str, object]) -> Call:
-    """``fields`` are those of a message."""
+    """Return the unit for the message with these fields."""
     return _call(importlib.import_module("dramatiq").get_broker().get_actor(fields["actor_name"]), fields)
 
 
@@ -62,7 +62,10 @@ def _call(actor: Any, fields: Mapping[str, object]) -> Call:
 
 
 def _deliver(actor: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
-    """Only two kinds of middleware take part. Others, such as ``TimeLimit``, may need a thread or a server."""
+    """Run an actor as a worker would.
+
+    Only two kinds of middleware take part. Others, such as ``TimeLimit``, may need a thread or a server.
+    """
     dramatiq = importlib.import_module("dramatiq")
     fields = {
         "queue_name": actor.queue_name,

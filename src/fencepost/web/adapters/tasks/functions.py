@@ -16,7 +16,10 @@ _DELIVERY = Delivery(overlap_rule=_RULE, retry_rule=_RULE)
 
 @contextlib.contextmanager
 def hook(record: Record, path: str) -> Iterator[None]:
-    """Import nothing, which might change what the tests do. So any part of the path may turn out to be the module."""
+    """Record the calls of the function with this dotted path within the context.
+
+    Import nothing, which might change what the tests do. So any part of the path may turn out to be the module.
+    """
     names = path.split(".")
     with contextlib.ExitStack() as stack:
         for end in range(max(len(names) - 2, 1), len(names)):  # the module of a class, or that of a function
@@ -26,7 +29,7 @@ def hook(record: Record, path: str) -> Iterator[None]:
 
 
 def _patch(record: Record, path: str, names: list[str], module: ModuleType) -> contextlib.AbstractContextManager[None]:
-    """``names`` has that of a function, or those of a class and its method."""
+    """Return a context that records a function. ``names`` has its name, or those of a class and its method."""
     *classes, name = names
     owner = vars(module).get(classes[0]) if classes else module
     if not isinstance(owner, type if classes else ModuleType):

@@ -1,4 +1,4 @@
-"""Huey. A test runs a task in immediate mode, or with ``call_local``."""
+"""The adapter for Huey. A test runs a task in immediate mode, or with ``call_local``."""
 
 import contextlib
 import functools
@@ -24,7 +24,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
     @functools.wraps(execute)
     def recording_execute(huey: Any, task: Any, *arguments: Any, **options: Any) -> Any:
-        """Only the method of the task shows its exception, and whether it runs at all."""
+        """Record the task's own ``execute``, which alone shows its exception, and whether it runs at all."""
         call = _call_of_task(huey, task)
         with patched(task, "execute", recording(task.execute, lambda: call, record)):
             return execute(huey, task, *arguments, **options)

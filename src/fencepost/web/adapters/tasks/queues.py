@@ -24,9 +24,9 @@ from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.units import Broker, Ending, Message, Outcome, Production, Reason
 
 MAX_ATTEMPTS = 25
-"""Ends a task that is retried without limit. The highest default is that of Dramatiq, with 21 attempts."""
+"""The limit for a task that is retried forever. The highest default is that of Dramatiq, with 21 attempts."""
 MAX_IMMEDIATE_RETRIES = 2
-"""Any further one counts as delayed, so that a task does not spin while the other replay is paused."""
+"""How many retries count as immediate. Without a limit, a task would spin while the other replay is paused."""
 
 _POSTPONED = Outcome(Ending.REFUSED, "is retried later", reason=Reason.POSTPONED)
 

@@ -1,4 +1,4 @@
-"""RQ. A job is an ordinary function, so it is known as a task only if a queue or a worker performs it."""
+"""The adapter for RQ. A job is an ordinary function, and known as a task only if a queue or a worker performs it."""
 
 import contextlib
 import functools
@@ -24,7 +24,10 @@ def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]
 
 
 def call_of(name: str, args: Sequence[object], kwargs: Mapping[str, object], **attributes: object) -> Call:
-    """The job is a stand-in with the attributes of ``state_of``, since a real one needs a connection."""
+    """Return the unit for an enqueued job.
+
+    The job is a stand-in with the attributes of ``state_of``, since a real one needs a connection.
+    """
     function = importlib.import_module("rq.utils").import_attribute(name)
 
     def perform() -> object:
@@ -59,7 +62,10 @@ def _call(job: Any) -> Call:
 
 
 def _deliver(job: Any, attempt: Attempt) -> None:
-    """This follows ``Worker.handle_job_failure`` and ``handle_job_retry``, which cannot run without Redis."""
+    """Perform a job, and retry it as a worker would.
+
+    This follows ``Worker.handle_job_failure`` and ``handle_job_retry``, which cannot run without Redis.
+    """
     if changes := attempt.changes:
         vars(job).update(changes)
         job.data = job.data  # the setter drops the arguments, which an earlier attempt may have changed
@@ -78,7 +84,7 @@ def _deliver(job: Any, attempt: Attempt) -> None:
 
 
 def _redelivering(job: Any, attempt: Attempt) -> contextlib.AbstractContextManager[None]:
-    """A kill costs a retry, and keeps only the ``meta`` that the job has saved within this context."""
+    """Return a context in which a kill costs a retry, and keeps only the ``meta`` that the job has saved."""
     if not job.retries_left:
         return contextlib.nullcontext()
     save_meta = job.save_meta

@@ -57,11 +57,13 @@ def last_name(node: ast.AST) -> str:
 
 @dataclass
 class _Outline:
+    """The parts of a module that are compared."""
+
     used_names: set[str]
     functions: dict[str, list[str]] = field(default_factory=dict)
-    """By qualified name. A property and its setter share theirs."""
+    """The definitions of the functions, by qualified name. A property and its setter share a name."""
     decorators: dict[str, list[str]] = field(default_factory=dict)
-    """For each function, those that may register it."""
+    """The decorators that may register a function, by its name."""
     imports: dict[str, list[str]] = field(default_factory=dict)
     """Where each name comes from."""
     statements: list[str] = field(default_factory=list)

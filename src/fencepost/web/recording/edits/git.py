@@ -18,7 +18,7 @@ class WorkingTree:
     modules: Sequence[str]
     """All Python files."""
     changed: Mapping[str, bytes]
-    """Each with its old source. That is empty unless it is a Python file that the revision has."""
+    """The changed files, each with its old source. That is empty unless it is a Python file that the revision has."""
 
     def read(self, file: str) -> bytes:
         """Return the current content, which is empty for a deleted file."""

@@ -38,7 +38,7 @@ _INERT_FILES = (
 _SHARED_MODULES = frozenset({"alembic", "migrations", "models", "settings"})
 """Modules and packages that a framework uses on behalf of any request."""
 _MODEL_NAMES = frozenset({"Column", "Model", "Relationship", "mapped_column"})
-"""A class that mentions one may be a model. A relation yields its instances to code that never names it."""
+"""The names that suggest that a class is a model. A relation yields its instances to code that never names it."""
 _ROUTE_NAMES = ({"urlpatterns"}, {"as_view"}, {"router", "register"})
 _ENTRY_DECORATORS = frozenset(
     {"api_route", "delete", "get", "patch", "post", "put", "route"}
@@ -51,20 +51,20 @@ class Impact:
     """What the edits can affect. Files are relative to the root of the repository."""
 
     reason_for_all: str = ""
-    """What has escaped, if anything."""
+    """Why the edits may affect any test, or empty."""
     functions: set[str] = field(default_factory=set)
     """The changed functions of the application, as ``file::function``."""
     code: dict[str, set[str]] = field(default_factory=dict)
-    """By file, the affected functions and classes of the application."""
+    """The affected functions and classes of the application, by file."""
     entry_points: set[str] = field(default_factory=set)
-    """Those of them with which a unit begins, as ``file::name``."""
+    """The affected functions and classes with which a unit begins, as ``file::name``."""
     tests: set[str] = field(default_factory=set)
     """The affected tests, each as ``file`` or ``file::name``."""
     fixtures: set[str] = field(default_factory=set)
 
 
 def impact_of(tree: WorkingTree, test_patterns: Sequence[str], unit_functions: Sequence[str] = ()) -> Impact:
-    """``unit_functions`` has the paths of ``fencepost_functions``."""
+    """Return what the edits can affect. ``unit_functions`` has the paths of ``fencepost_functions``."""
     try:
         return _Analysis(tree, test_patterns, unit_functions).run()
     except _Escape as escape:
@@ -76,6 +76,8 @@ class _Escape(Exception):
 
 
 class _Analysis:
+    """One search from the edits to the code that can reach them."""
+
     def __init__(self, tree: WorkingTree, test_patterns: Sequence[str], unit_functions: Sequence[str]) -> None:
         self._tree = tree
         self._test_patterns = test_patterns
@@ -154,13 +156,13 @@ class _Analysis:
         return None if node.name.lower().startswith("test") else _call_without_name(node, users)
 
     def _escape(self, file: str, reason: str) -> None:
-        """What escapes in a test file affects only its own tests, unless the file is imported elsewhere."""
+        """Give up on following an edit. That affects all tests, or only those of a test file that nothing imports."""
         if not self._is_test_file(file) or module_of(file) in self._references.imported:
             raise _Escape(reason)
         self._impact.tests.add(file)
 
     def _is_test_file(self, file: str) -> bool:
-        """``test_settings.py`` has the name of one, but no tests."""
+        """Return whether this is a test file. ``test_settings.py`` has the name of one, but no tests."""
         if not _matches(file, self._test_patterns):
             return False
         return b"def test" in (self._tree.read(file) or self._tree.changed.get(file, b""))

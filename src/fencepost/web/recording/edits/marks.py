@@ -46,7 +46,7 @@ class MarkingLoader(SourceFileLoader):
 
 
 def _mark(node: ast.AST, prefix: str) -> None:
-    """Nested functions are marked too, since they may be called long after the one that defines them."""
+    """Mark each function in a node. That includes nested ones, which may be called long after their definition."""
     if isinstance(node, Function):
         _insert_call(node, prefix + node.name)
     if isinstance(node, Function | ast.ClassDef):
@@ -64,7 +64,10 @@ def _insert_call(function: Function, place: str) -> None:
 
 
 def _mark_instances(cls: Any, note_call: Callable[[], None]) -> None:
-    """A view or a command may inherit every method that its test runs, but each unit creates an instance."""
+    """Make a class report each new instance.
+
+    A view or a command may inherit every method that its test runs, but each unit creates an instance.
+    """
     if not (hasattr(cls, "as_view") or hasattr(cls, "run_from_argv")):
         note_call()  # no other class is known to work that way, so it counts as used by the import
     elif "__init__" not in vars(cls):

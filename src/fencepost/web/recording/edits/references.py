@@ -56,13 +56,13 @@ class References:
 
     def __init__(self) -> None:
         self.statements: dict[str, list[Statement]] = {}
-        """By file."""
+        """The top-level statements, by file."""
         self.imported: set[str] = set()
         """The modules that an import statement may name."""
         self._users: defaultdict[_Symbol, list[Statement]] = defaultdict(list)
         self._aliases: defaultdict[_Symbol, set[_Symbol]] = defaultdict(set)
         self._module_aliases: defaultdict[str, set[str]] = defaultdict(set)
-        """For a module, those that have all of its names, because of ``import *`` or ``as``."""
+        """The modules that have all names of a given module, because of ``import *`` or ``as``."""
 
     def add(self, file: str, tree: ast.Module) -> None:
         imports = [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]

@@ -65,7 +65,7 @@ class Watch:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
-        """A fixture that outlives its test passes the effects of an edit on to later ones."""
+        """Note a fixture that enters affected code and outlives its test, since it affects later tests, too."""
         earlier = self._calls
         self._calls = set()
         try:
@@ -106,7 +106,10 @@ class Watch:
             self._reason_for_all = f"an edit affects {place}, which is used when the application is loaded"
 
     def _check_marks(self) -> None:
-        """A module has none if it was imported early, compiled by another tool, or taken from a different copy."""
+        """Look for affected modules that lack their marks.
+
+        A module has none if it was imported early, compiled by another tool, or taken from a different copy.
+        """
         for name in sorted(set(sys.modules) - self._checked_modules):
             self._checked_modules.add(name)
             module = sys.modules.get(name)
