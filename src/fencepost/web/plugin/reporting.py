@@ -31,6 +31,8 @@ SERVICE_DIED = "the process that examines requests has died, so this report is i
 
 
 class ReportingHooks:
+    """Shows the progress of the examination, waits for its end, and then reports and sets the exit status."""
+
     def __init__(
         self, config: pytest.Config, path: str, options: ReportOptions, entries: Sequence[PluginEntry]
     ) -> None:
@@ -61,7 +63,7 @@ class ReportingHooks:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtestloop(self) -> Generator[None, object, object]:
-        """If the loop raises, as it does for Ctrl-C and ``-x``, the user does not want to wait."""
+        """Wait for the examination after the tests, unless the loop raises, as it does for Ctrl-C and ``-x``."""
         has_workers = self._config.pluginmanager.has_plugin("dsession")  # of pytest-xdist
         monitor = self._monitor
         with monitor.in_background() if has_workers else contextlib.nullcontext():
@@ -74,7 +76,7 @@ class ReportingHooks:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None, object, object]:
-        """This surrounds the hook in which pytest prints its summary and its last line."""
+        """Make the report. This surrounds the hook in which pytest prints its summary and its last line."""
         report = self._report = self._finish(session)
         with contextlib.ExitStack() as stack:
             if hasattr(self._terminal, "build_summary_stats_line"):
@@ -98,7 +100,7 @@ class ReportingHooks:
 
     @cached_property
     def _monitor(self) -> Monitor:
-        """The terminal is not set up before the tests begin."""
+        """The monitor, which is created late: the terminal is not set up before the tests begin."""
         display = display_for(self._config, self._terminal) if self._terminal is not None else None
         return Monitor(self._path, display, self._report_on)
 

@@ -19,13 +19,16 @@ class Handoffs(Generic[OriginT]):
     """Follows work to a new thread, into a pool, and through a ``queue.Queue``."""
 
     def __init__(self, current: Callable[[], OriginT | None]) -> None:
-        """``current`` returns the unit that the calling thread runs itself, if any."""
+        """Take a function that returns the unit which the calling thread runs itself, if any."""
         self._current = current
         self._origins: WeakKeyDictionary[object, OriginT | None] = WeakKeyDictionary()
-        """For each thread and each queue, that of the last work that it has got."""
+        """The origin of the last work that each thread and each queue has got."""
 
     def origin(self) -> OriginT | None:
-        """The main thread runs the test, even if it has taken a result from a queue."""
+        """Return the unit for which the calling thread works.
+
+        The main thread runs the test, even if it has taken a result from a queue.
+        """
         thread = threading.current_thread()
         return self._current() or (None if thread is threading.main_thread() else self._origin_of(thread))
 

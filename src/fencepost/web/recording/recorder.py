@@ -37,12 +37,14 @@ from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
 
 MAX_KEPT = 20
-"""For one test, without those that are alike. Each checkpoint is a process."""
+"""The most requests with different features that one test keeps. Each checkpoint is a process."""
 
 _WRITES_LATE = "only writes in another thread, after it has ended; let its test run that work at once"
 
 
 class Recorder:
+    """Receives the units and the statements from the adapters, and turns the units that write into candidates."""
+
     def __init__(
         self,
         endpoints: EndpointFilter | None = None,
@@ -50,7 +52,7 @@ class Recorder:
         functions: Sequence[str] = (),
         max_alike: int = 2,
     ) -> None:
-        """``max_alike`` is how many requests of one test are kept if they have the same features."""
+        """Create a recorder that keeps up to ``max_alike`` requests of one test with the same features."""
         self._endpoints = endpoints or EndpointFilter()
         self._functions = functions
         self._max_alike = max_alike
@@ -61,7 +63,7 @@ class Recorder:
         """The path of the file that contains that test."""
         self.is_in_fixture = False
         self.invariants: Invariants = {}
-        """Those that apply to the test that is running."""
+        """The invariants that apply to the test that is running."""
         self._seen: set[Hashable] = set()
         """The features of the earlier tests. A request that has no others is unlikely to be examined."""
         self._pid = getpid()
@@ -97,7 +99,7 @@ class Recorder:
         return patched_on_import(module, hook, lambda error: self.results.failures.append(str(error)))
 
     def take_candidates(self) -> list[Candidate]:
-        """Return those since the last call. The caller must close them."""
+        """Return the candidates since the last call. The caller must close them."""
         with self._lock:
             candidates, self._candidates = self._candidates, []
             self._ordinals.clear()
@@ -117,7 +119,10 @@ class Recorder:
                 trace.obstacle = InternalFailure.of(error)
 
     def _notice_late_write(self, statement: OrmStatement) -> None:
-        """A unit that has not written by its end has lost its checkpoint, but must not count as one that only reads."""
+        """Record an obstacle if a thread writes for a unit that has ended.
+
+        A unit that has not written by its end has lost its checkpoint, but must not count as one that only reads.
+        """
         origin = self._handoffs.origin()
         if origin is None or origin.ended_as is None or origin.writes or getpid() != self._pid:
             return
@@ -127,7 +132,10 @@ class Recorder:
             result.add_obstacle(NotExamined(_WRITES_LATE))
 
     def _notice_unrecorded_view(self, statement: OrmStatement) -> None:
-        """Without this, the summary would count only the other endpoints, and call them all examined."""
+        """Record an obstacle if a view writes that no adapter has seen.
+
+        Without this, the summary would count only the other endpoints, and call them all examined.
+        """
         endpoint = self._direct_calls.running_view() if _is_write(statement) and getpid() == self._pid else None
         if endpoint is not None and self._endpoints.admits(endpoint):
             result = self.results.endpoint(endpoint)
@@ -157,7 +165,10 @@ class Recorder:
             self._end(request, trace, checkpoint)
 
     def _current_trace(self) -> RequestTrace | None:
-        """A thread that works for a request may lack its context. That is no problem unless requests overlap."""
+        """Return the trace of the unit for which the calling thread works.
+
+        A thread that works for a request may lack its context. That is no problem unless requests overlap.
+        """
         if getpid() != self._pid:
             return None
         own, active = self._own_trace.get(), list(self._active)
@@ -286,7 +297,10 @@ def _is_write(statement: OrmStatement) -> bool:
 
 
 def invariants_for(item: pytest.Item) -> Invariants:
-    """Like a fixture, an invariant applies where its name is visible: in a plugin, a conftest.py or the test's file."""
+    """Return the user's invariants that apply to a test.
+
+    Like a fixture, an invariant applies where its name is visible: in a plugin, a conftest.py or the test's file.
+    """
     plugins = [plugin for _, plugin in item.config.pluginmanager.list_name_plugin() if isinstance(plugin, ModuleType)]
     modules = [module for module in plugins if _applies_to(module, item.path)]
     if isinstance(item, pytest.Function) and isinstance(item.module, ModuleType):

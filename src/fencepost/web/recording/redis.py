@@ -21,7 +21,7 @@ from fencepost.web.recording.traces import RequestTrace
 
 MODULES = tuple(f"{package}{kind}.connection" for package in CLIENT_PACKAGES for kind in ("", ".asyncio"))
 TIMEOUT_S = 1
-"""The test waits while a key is read."""
+"""How long reading a key may take. The test waits meanwhile."""
 
 _is_reading = ContextVar("is_reading", default=False)
 
@@ -57,7 +57,9 @@ def hook(current_trace: Callable[[], RequestTrace | None], module: Any) -> Itera
 
 
 def _is_connected(connection: Any) -> bool:
-    """A test may have replaced the transport. Its settings may then name a server that nobody must contact.
+    """Return whether a connection has a real socket.
+
+    A test may have replaced the transport. Its settings may then name a server that nobody must contact.
 
     No public attribute has the transport. If these two are renamed, no key is read.
     """
@@ -66,7 +68,10 @@ def _is_connected(connection: Any) -> bool:
 
 
 def _read_keys(package: str, connection: Any, packet: bytes, trace: RequestTrace) -> None:
-    """A key that cannot be read is missing in the replays. If that matters, the request is not examined."""
+    """Add the keys that a packet names to a trace.
+
+    A key that cannot be read is missing in the replays. If that matters, the request is not examined.
+    """
     token = _is_reading.set(True)
     try:
         with contextlib.suppress(Exception), _client_like(package, connection) as client:
@@ -81,7 +86,7 @@ def _read_keys(package: str, connection: Any, packet: bytes, trace: RequestTrace
 
 
 def _client_like(package: str, connection: Any) -> Any:
-    """The client connects only when it is used."""
+    """Return a new client for the server of a connection. It connects only when it is used."""
     if hasattr(connection, "path"):
         address = {"unix_socket_path": connection.path}
     else:

@@ -22,7 +22,7 @@ def entries(cache: Any) -> list[tuple[str, Any, float | None]]:
 
 
 def store_entry(cache: Any, key: str, value: object, expires_at: float | None) -> None:
-    """A value of None deletes the entry."""
+    """Set an entry of a ``SimpleCache``. A value of None deletes the entry."""
     if value is None:
         cache._cache.pop(key, None)
     else:

@@ -48,7 +48,10 @@ class _Memory(Protocol):
 
 
 def share_caches(link: Link, request_time: float, *, has_redis: bool) -> None:
-    """The clocks of the caches stop. On a busy machine, a short lock would expire in the middle of a schedule."""
+    """Make each operation on a cache a step, for the rest of this process.
+
+    The clocks of the caches stop. On a busy machine, a short lock would expire in the middle of a schedule.
+    """
     configuration = sys.modules.get("django.conf")
     if configuration is not None and configuration.settings.configured:
         _DjangoCaches(link, has_redis=has_redis).share(request_time)
@@ -58,6 +61,8 @@ def share_caches(link: Link, request_time: float, *, has_redis: bool) -> None:
 
 
 class _DjangoCaches:
+    """Shares Django's caches, and implements ``_Memory`` for ``LocMemCache``."""
+
     def __init__(self, link: Link, *, has_redis: bool) -> None:
         self._link = link
         self._has_redis = has_redis
@@ -108,6 +113,8 @@ def _django_backend(name: str) -> Any:
 
 
 class _CachelibCaches:
+    """Shares cachelib's caches, and implements ``_Memory`` for ``SimpleCache``."""
+
     def __init__(self, link: Link, *, has_redis: bool) -> None:
         self._link = link
         self._has_redis = has_redis
@@ -127,7 +134,7 @@ class _CachelibCaches:
                 cache.__dict__ = vars(in_memory(sys.maxsize, cache.default_timeout))
 
     def location(self, cache: Any) -> str:
-        """An object has the same address in all forks, unless they have created it."""
+        """Identify a cache by its address. An object has the same address in all forks, unless they have created it."""
         return f"cachelib {id(cache)}" if id(cache) in self._existing else "cachelib"
 
     def full_key(self, cache: Any, key: Any, arguments: Mapping[str, Any]) -> str:  # noqa: ARG002 - part of the protocol
@@ -140,7 +147,10 @@ class _CachelibCaches:
         cachelib_private.store_entry(cache, key, entry.value, entry.expires_at)
 
     def _needs_stand_in(self, cache: Any) -> bool:
-        """A backend that the project has written from scratch stays. It may well use the database."""
+        """Return whether to replace a cache by one in memory.
+
+        A backend that the project has written from scratch stays. It may well use the database.
+        """
         if self._has_redis and any(map(is_client, vars(cache).values())):
             return False
         backends = [base for base in type(cache).__mro__ if base.__name__ != "BaseCache"]

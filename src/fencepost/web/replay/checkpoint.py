@@ -22,7 +22,10 @@ from fencepost.web.replay.server import ForkServer
 from fencepost.web.replay.threads.lost import LostThreads
 
 DETACH_TIMEOUT_S = 10.0
-"""A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held."""
+"""How long the test waits for a new checkpoint.
+
+A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held.
+"""
 
 _INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGALRM)
 
@@ -74,7 +77,7 @@ class Checkpoint:
 
     @property
     def channel(self) -> Channel:
-        """For another process, which then calls ``branch_of``. This one must not ``branch`` from then on."""
+        """The channel, for another process to call ``branch_of``. This one must not ``branch`` from then on."""
         return self._channel
 
     def close(self) -> None:

@@ -29,7 +29,10 @@ def start_clock(request_time: float, elapsed_s: float) -> None:
 
 @contextlib.contextmanager
 def real_date_classes() -> Iterator[None]:
-    """A driver that is imported while freezegun is active would register its adapters for freezegun's classes."""
+    """Undo freezegun's patch of the classes of ``datetime``.
+
+    A driver that is imported while freezegun is active would register its adapters for freezegun's classes.
+    """
     freezegun = sys.modules.get("freezegun.api")
     with contextlib.ExitStack() as stack:
         if freezegun:
@@ -39,7 +42,10 @@ def real_date_classes() -> Iterator[None]:
 
 
 def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
-    """Install the hooks for the rest of this process. ``note_sleep`` is called before each sleep."""
+    """Report each sleep for the rest of this process, so that the scheduler can recognize a replay that polls.
+
+    ``note_sleep`` is called before each sleep.
+    """
     real_sleep = asyncio.sleep
 
     def skip_sleep(_seconds: object) -> None:
@@ -48,7 +54,7 @@ def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
 
     @functools.wraps(real_sleep)
     async def sleep_unless_polling(delay: float, result: Any = None) -> Any:
-        """Any other delay may decide which task comes first, so it stays."""
+        """Skip the delay of a poll. Any other delay may decide which task comes first, so it stays."""
         if delay <= 0:
             return await real_sleep(delay, result)
         note_sleep()

@@ -11,7 +11,7 @@ from fencepost.program.attributes import patch_permanently
 MIN_BCRYPT_ROUNDS = 4
 
 RESULTS: dict[str, object] = {}
-"""By call. ``warmup`` passes those of one replay on to the next."""
+"""The hashes that are known, by call. ``warmup`` passes those of one replay on to the next."""
 
 _HASHES = (
     ("hashlib", "pbkdf2_hmac"),

@@ -11,9 +11,9 @@ from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms.base import Redirection
 
 Invariants = Mapping[str, Callable[..., Any]]
-"""By name."""
+"""The user's invariants, by name."""
 Violations = Mapping[str, str]
-"""For each invariant that does not hold, what it did instead: ``returned False``, for instance."""
+"""What each invariant that does not hold did instead, such as ``returned False``, by name."""
 
 
 def check(invariants: Invariants, orm: Redirection) -> Violations:
@@ -22,7 +22,10 @@ def check(invariants: Invariants, orm: Redirection) -> Violations:
 
 
 def _complaint(function: Callable[..., Any], orm: Redirection) -> str:
-    """Any exception counts. If the function itself is wrong, it also fails without a race, which the report says."""
+    """Return how an invariant fails, or an empty string if it holds.
+
+    Any exception counts. If the function itself is wrong, it also fails without a race, which the report says.
+    """
     is_async = inspect.iscoroutinefunction(function)
     try:
         result = function(orm.new_session(is_async=is_async)) if takes_arguments(function) else function()

@@ -12,11 +12,11 @@ from fencepost.sandbox.kernel import read_proc
 from fencepost.web.data.channel import Channel
 
 NICENESS = 5
-"""The tests go first, since some of them measure time."""
+"""The priority of the plugin's processes. The tests go first, since some of them measure time."""
 MAX_GROWTH_BYTES = 2 * 2**30
 """How much memory a fork may allocate."""
 MAX_FILE_BYTES = 2**30
-"""Temporary files may be in memory, too."""
+"""The largest file that a fork may write. Temporary files may be in memory, too."""
 
 
 def tether(lifeline: Channel, owner: int) -> None:

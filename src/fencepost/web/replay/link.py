@@ -22,7 +22,10 @@ MAX_DESCRIPTOR = 4096
 
 
 class Link:
-    """A checkpoint installs its hooks once, for all replays. Each replay then connects the link that they hold."""
+    """The channel from a replay to its examiner.
+
+    A checkpoint installs its hooks once, for all replays. Each replay then connects the link that they hold.
+    """
 
     def __init__(self) -> None:
         self._channel: Channel | None = None

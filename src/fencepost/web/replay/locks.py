@@ -12,12 +12,15 @@ from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, 
 
 _FREE = CacheEntry(None)
 _HELD = CacheEntry(b"", expires_at=0)
-"""It counts as expiring, since Huey's consumer can flush the locks of a dead worker when it starts."""
+"""A lock that is held. It expires, since Huey's consumer can flush the locks of a dead worker when it starts."""
 
 
 @contextmanager
 def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
-    """The kernel has the lock. The scheduler must only know that this step conflicts with others on the same file."""
+    """Make a step of an operation on a file lock.
+
+    The kernel has the lock. The scheduler must only know that this step conflicts with others on the same file.
+    """
     key = CacheKey(FILE_LOCKS, path)
     link.ask(CacheAccess(operation, key.location, (key.name,), request_stack(), owner="fcntl"))
     yield
@@ -25,7 +28,10 @@ def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
 
 
 def share_huey_locks(link: Link) -> None:
-    """In a test, Huey has its locks in memory, of which each replay has a private copy."""
+    """Share Huey's locks between replays.
+
+    In a test, Huey has its locks in memory, of which each replay has a private copy.
+    """
     link.on_import("huey.api", functools.partial(_share_huey_locks, link))
 
 

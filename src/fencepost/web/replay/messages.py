@@ -28,39 +28,41 @@ class ReplaySetup:
     scratch: str
     """A directory for temporary files."""
     effects: Mapping[str, object] = field(default_factory=dict)
-    """As in ``Options``."""
+    """The functions to stub, as in ``Options``."""
     has_redis: bool = False
     """Whether the examiner can start a Redis server."""
 
 
 @dataclass(frozen=True)
 class CreateTables:
-    """The reply is the ORM's ``OrmSchema``."""
+    """Asks the ORM to create its tables in the copy. The reply is an ``OrmSchema``."""
 
     setup: ReplaySetup
     snapshot: Snapshot
     migration_failure: str = ""
-    """If so, why an earlier attempt was ended. This one then does without the migrations."""
+    """Why an earlier attempt was ended, if one was. This one then does without the migrations."""
 
 
 @dataclass(frozen=True)
 class Prepare:
-    """Must come once, before the first ``StartReplay``. The reply is None."""
+    """Points the checkpoint at the copy. It must come once, before the first ``StartReplay``. The reply is None."""
 
     setup: ReplaySetup
 
 
 @dataclass(frozen=True)
 class StartReplay:
+    """Asks the checkpoint to fork a replay."""
+
     elapsed_s: float
     """The clock of the replay starts this long after the time of the test's request."""
     warm_up: Sequence[Loadable] = ()
     """What an earlier replay had to load."""
     translation: Translation = field(default_factory=dict)
     checks_invariants: bool = False
-    """Whether to do that in place of the request."""
+    """Whether to call the user's invariants in place of the request."""
     task: bytes | None = None
-    """One to run in place of the request, as in ``QueuedTask``."""
+    """A task to run in place of the request, as in ``QueuedTask``."""
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
@@ -68,14 +70,14 @@ class StartReplay:
 
 @dataclass(frozen=True)
 class Executing:
-    """The next statement comes from here."""
+    """Announces a statement, with the lines that lead to it."""
 
     stack: CallStack
 
 
 @dataclass(frozen=True)
 class Translating:
-    """The reply tells the columns of this statement's parameters. The examiner parses it once for all replays."""
+    """Asks for the columns of a statement's parameters. The examiner parses it once for all replays."""
 
     sql: str
 
@@ -89,6 +91,8 @@ class EffectKind(Enum):
 
 
 class QueuedTask(NamedTuple):
+    """A task that a replay has enqueued, in a form that another replay can run."""
+
     name: str
     message: bytes
     """A pickled function that returns its ``Unit``, in a fork of the same test."""
@@ -96,19 +100,19 @@ class QueuedTask(NamedTuple):
 
 @dataclass(frozen=True)
 class Effect:
-    """Something that no rollback undoes."""
+    """Announces something that no rollback undoes: a mail, a task, an outgoing call or a login."""
 
     kind: EffectKind
     call: EffectCall
     stack: CallStack
     task: QueuedTask | None = field(default=None, compare=False, repr=False)
-    """If it enqueues one that a worker may start right now."""
+    """The task that it enqueues, if a worker may start that right now."""
 
 
 @dataclass(frozen=True)
 class CacheEntry:
     value: bytes | None
-    """None if the key is missing."""
+    """The pickled value, or None if the key is missing."""
     expires_at: float | None = None
 
 
@@ -123,15 +127,15 @@ class CacheKey(NamedTuple):
 
 @dataclass(frozen=True)
 class CacheAccess:
-    """One atomic operation. The reply has all entries that replays have changed, by their ``CacheKey``."""
+    """Announces an atomic operation on a cache. The reply has all entries that replays have changed."""
 
     operation: str
     location: str
     keys: tuple[str, ...]
-    """Empty if it affects all."""
+    """The keys that it affects, or none if it affects all."""
     stack: CallStack
     owner: str = "cache"
-    """Precedes the operation in a timeline. Some locks are shared like the entries of a cache."""
+    """What precedes the operation in a timeline. Some locks are shared like the entries of a cache."""
 
 
 @dataclass(frozen=True)
@@ -149,7 +153,7 @@ class RedisPacket:
     data: bytes
     stack: CallStack
     initial_keys: InitialKeys = field(default_factory=dict)
-    """In addition to those of the replay's earlier packets."""
+    """Keys that the test has set, in addition to those of the replay's earlier packets."""
 
 
 @dataclass(frozen=True)
@@ -164,7 +168,7 @@ class Taking:
 
 @dataclass(frozen=True)
 class Keeping:
-    """If the replay dies from now on, its queue delivers these."""
+    """Stores the messages that the queue delivers if the replay dies from now on."""
 
     messages: Sequence[Message]
 
@@ -195,6 +199,8 @@ class FileFailure:
 
 @dataclass(frozen=True)
 class Responded:
+    """The last message of a replay that has run to its end."""
+
     outcome: Outcome
     loaded: Sequence[Loadable]
     file_failure: FileFailure | None = None
@@ -203,8 +209,8 @@ class Responded:
 
 @dataclass(frozen=True)
 class Crash:
-    """As a reply: end at once, without running any handler of the application."""
+    """A reply that ends the replay at once, without running any handler of the application."""
 
 
 class InjectedError(Exception):
-    """As a reply: raise this, as if a connection had been lost."""
+    """A reply that the replay raises, as if a connection had been lost."""

@@ -33,7 +33,7 @@ _NODE = 1 << 40  # with the multicast bit, which no hardware address has
 
 _numbers = itertools.count()
 _used: dict[int, object] = {}
-"""By its id, each connection that was used, with its old transport. A finalizer would close that."""
+"""The connections that were used, by id, each with its old transport, which a finalizer would close."""
 
 
 class FakeServers:
@@ -135,7 +135,10 @@ def _replace_transport(connect: object, module: Any) -> None:
 
 
 def _disconnecting_first(method: Callable[..., Any]) -> Callable[..., Any]:
-    """A connection that the test has opened must connect again. To find all of them would mean to read the heap."""
+    """Wrap a method, so that the first use of a connection drops its old transport.
+
+    A connection that the test has opened must connect again. To find all of them would mean to read the heap.
+    """
 
     @functools.wraps(method)
     def disconnecting_first(connection: Any, /, *arguments: Any, **options: Any) -> Any:
@@ -164,12 +167,18 @@ class _SleptTime:
 
 
 def _count_only_sleeps(lock_module: Any) -> None:
-    """Whether a lock's ``blocking_timeout`` expires must depend on the schedule, and not on the machine's load."""
+    """Give the locks a clock that advances only with sleeps.
+
+    Whether a lock's ``blocking_timeout`` expires must depend on the schedule, and not on the machine's load.
+    """
     patch_permanently(lock_module, "mod_time", _SleptTime())
 
 
 class _Socket:
-    """It sends what it has collected once the client wants a response. A pipeline is thus one packet."""
+    """Stands for the socket of a Redis connection.
+
+    It sends what it has collected once the client wants a response. A pipeline is thus one packet.
+    """
 
     def __init__(self, link: Link, fake_servers: FakeServers, connection: Any) -> None:
         self._link = link

@@ -63,7 +63,10 @@ def _exempt_connect(real: Any, path: str) -> None:
 
 
 def _exempt_constructor(real: Any) -> None:
-    """It is not known yet where a socket will connect. An event loop also needs a pair of them for itself."""
+    """Make all Unix sockets real ones.
+
+    It is not known yet where a socket will connect. An event loop also needs a pair of them for itself.
+    """
     patched = socket.socket
 
     class Socket(real):  # type: ignore[misc]  # the class is looked up at run time

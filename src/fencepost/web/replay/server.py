@@ -56,7 +56,10 @@ from fencepost.web.replay.threads.lost import LostThreads, keep_pools_in_memory
 from fencepost.web.replay.threads.turns import TurnTakingLink
 
 MIGRATION_GC_THRESHOLD = 50_000
-"""With the default, collections would keep going over the heap of the test process, and copy its pages."""
+"""The threshold of the garbage collector during migrations.
+
+With the default, collections would keep going over the heap of the test process, and copy its pages.
+"""
 
 _REDIRECTIONS: dict[OrmName, type[Redirection]] = {
     OrmName.DJANGO: DjangoRedirection,
@@ -65,6 +68,8 @@ _REDIRECTIONS: dict[OrmName, type[Redirection]] = {
 
 
 class ForkServer:
+    """The main loop of a checkpoint, and of the forks that it makes."""
+
     _orm: Redirection
     _orm_name: OrmName
     _production: Production
@@ -88,7 +93,7 @@ class ForkServer:
         self._link = TurnTakingLink()
 
     def serve(self, threads: LostThreads) -> NoReturn:
-        """Raise ``EOFError`` when the examiner is done."""
+        """Answer the messages of the examiner. Raise ``EOFError`` when the examiner is done."""
         _isolate()
         while True:
             message, attachments = self._channel.receive_with_attachments()

@@ -26,12 +26,16 @@ _OVERRIDDEN_TEMPLATE = re.compile(r"-[0-9a-f]{40}$")
 
 
 class Loadable(NamedTuple):
+    """An entry that a replay has added to a cache."""
+
     cache: str
     key: Any
     value: object = None
 
 
 class _Cache(NamedTuple):
+    """A cache that qualifies, and how to fill it."""
+
     entries: dict[Any, Any]
     load: Callable[..., object]
     """Takes a key, and with ``passes_values`` also its value."""
@@ -64,14 +68,17 @@ def load(loadables: Iterable[Loadable]) -> None:
 
 
 def load_django_routes() -> None:
-    """Django compiles its URL patterns when it first needs them, and again whenever a test overrides a setting."""
+    """Compile Django's URL patterns.
+
+    Django compiles its URL patterns when it first needs them, and again whenever a test overrides a setting.
+    """
     if urls := sys.modules.get("django.urls"):
         with contextlib.suppress(Exception):  # as above
             _ = urls.get_resolver().reverse_dict
 
 
 def _caches() -> dict[str, _Cache]:
-    """Return those that exist so far. Loading an entry of one may create a later one."""
+    """Return the caches that exist so far. Loading an entry of one may create a later one."""
     engines = _django_engines()
     caches = {
         "modules": _Cache(sys.modules, importlib.import_module),

@@ -19,7 +19,7 @@ UNSAFE_METHODS = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
 _IDEMPOTENT_METHODS = frozenset({"PUT", "DELETE"})
 _QUERY_PATH = re.compile(r"(token|verify|validate|introspect(ion)?|search|query|lookup)/?$", re.IGNORECASE)
-"""By convention, a POST to such a path only asks a question."""
+"""The paths to which, by convention, a POST only asks a question."""
 _IN_PROCESS_TRANSPORTS = frozenset({"ASGITransport", "WSGITransport", "_TestClientTransport", "DjangoTestAdapter"})
 
 
@@ -30,7 +30,10 @@ def watch(reporter: EffectReporter) -> None:
 
 
 def report_request(reporter: EffectReporter, method: str, url: str, details: Mapping[str, Any]) -> None:
-    """``details`` may hold an idempotency key. They are not shown, and neither are the credentials in the URL."""
+    """Report an HTTP request, unless it only reads.
+
+    ``details`` may hold an idempotency key. They are not shown, and neither are the credentials in the URL.
+    """
     parts = urlsplit(url)
     if method not in UNSAFE_METHODS or (method == "POST" and _QUERY_PATH.search(parts.path)):
         return
@@ -104,6 +107,9 @@ def _report_exchange(reporter: EffectReporter, request: Any, body: Any, response
 
 
 def has_failed(response: object) -> bool:
-    """A server that declines a request has done nothing, so the request may be repeated."""
+    """Return whether a response is an error.
+
+    A server that declines a request has done nothing, so the request may be repeated.
+    """
     status = getattr(response, "status_code", None)
     return isinstance(status, int) and status >= 400

@@ -12,7 +12,7 @@ from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_m
 from fencepost.web.replay.messages import EffectKind
 
 DATABASE_QUEUES = frozenset({"django_mail_admin", "django_yubin", "mailer", "mailqueue", "post_office"})
-"""These packages store mail in the database of the application, so a rollback takes it back."""
+"""Packages that store mail in the database of the application, so that a rollback takes it back."""
 
 Send = Callable[[Iterable[object]], None]
 """Reports one mail to these recipients."""
@@ -54,7 +54,10 @@ def _stub_backends(send: Send, module: Any) -> None:
 
 
 def _stores_in_database(backend: type) -> bool:
-    """A backend whose module has a model is taken for an outbox. If it does send, the sandbox stops it."""
+    """Return whether a mail backend is an outbox.
+
+    A backend whose module has a model is taken for an outbox. If it does send, the sandbox stops it.
+    """
     if backend.__module__.partition(".")[0] in DATABASE_QUEUES:
         return True
     models = sys.modules.get("django.db.models.base")
@@ -107,7 +110,10 @@ def _stub_smtplib(send: Send, smtplib: Any) -> None:
 
 
 def _original(smtplib: Any, name: str) -> Any:
-    """A test may have replaced a class of the module, while its subclasses or a library still use the real one."""
+    """Return a class as smtplib has defined it.
+
+    A test may have replaced a class of the module, while its subclasses or a library still use the real one.
+    """
     bases = [each for each in object.__subclasses__() if each.__qualname__ == "SMTP" and each.__module__ == "smtplib"]
     classes = [*bases, *(subclass for base in bases for subclass in base.__subclasses__())]
     return next((each for each in classes if each.__name__ == name), getattr(smtplib, name))

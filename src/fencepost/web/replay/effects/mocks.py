@@ -68,7 +68,10 @@ class Double:
 
 
 def watch(reporter: EffectReporter, replacements: Sequence[Replacement], named: Sequence[object]) -> None:
-    """``named`` are the functions of ``fencepost_effects``, or what the test has put in their place."""
+    """Report the calls of mocks and fakes, for the rest of this process.
+
+    ``named`` are the functions of ``fencepost_effects``, or what the test has put in their place.
+    """
     doubles = {}
     for replacement in replacements:
         substitute = replacement.substitute
@@ -119,7 +122,10 @@ def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:
 
 
 class _Results:
-    """A ``side_effect`` list has enough results for the one run of its test. Another schedule may need more."""
+    """An iterator over the results of a mock, which repeats the last one if that is safe.
+
+    A ``side_effect`` list has enough results for the one run of its test. Another schedule may need more.
+    """
 
     def __init__(self, reporter: EffectReporter, double: Double, results: Iterator[object]) -> None:
         self._reporter = reporter
@@ -140,7 +146,9 @@ class _Results:
 
 
 def _watched(reporter: EffectReporter, function: Callable[..., Any], begin: Callable[[list[Any]], Double]) -> Any:
-    """``begin`` identifies each call, and removes the arguments that are not the application's.
+    """Wrap a test double, so that its calls are reported.
+
+    ``begin`` identifies each call, and removes the arguments that are not the application's.
 
     The effect is reported after the call. One that raises an exception stands for an attempt that has failed.
     """

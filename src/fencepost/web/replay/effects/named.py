@@ -13,7 +13,7 @@ from fencepost.web.replay.messages import EffectKind
 
 
 def stub(reporter: EffectReporter, results: Mapping[str, object]) -> list[object]:
-    """``results`` has the result of each stub by its dotted path. Return the functions."""
+    """Stub these functions, and return them. ``results`` has the result of each stub by its dotted path."""
     functions = []
     for path, result in results.items():
         function = _resolve(path)

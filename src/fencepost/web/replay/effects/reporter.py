@@ -20,6 +20,8 @@ from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, Queued
 
 
 class EffectReporter:
+    """Sends the effects of a replay to the examiner, except those that are part of another effect."""
+
     def __init__(self, link: Link) -> None:
         self.link = link
         self._is_within_effect = contextvars.ContextVar("is_within_effect", default=False)

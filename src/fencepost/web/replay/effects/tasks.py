@@ -61,7 +61,7 @@ def stub(reporter: EffectReporter) -> None:
 
 
 def celery_task(task: Any, args: Any = None, kwargs: Any = None, *_: object, **options: object) -> QueuedTask | None:
-    """The parameters are those of ``apply_async``. Return None if no worker may start the task at once."""
+    """Return the task for a call of ``apply_async``, or None if no worker may start it at once."""
     if options.get("countdown") or options.get("eta"):
         return None
     request = {"id": options.get("task_id"), "headers": options.get("headers")}
@@ -84,7 +84,7 @@ def _enqueue(
     queued: QueuedTask | None = None,
     **__: object,
 ) -> PendingResult:
-    """Except for ``queued``, the parameters after ``name`` are those of Celery."""
+    """Report a task. Except for ``queued``, the parameters after ``name`` are those of Celery."""
     reporter.report(EffectKind.TASK, name, {"*": tuple(args or ()), **(kwargs or {})}, task=queued)
     return PendingResult(reporter, name, task_id)
 
@@ -92,7 +92,10 @@ def _enqueue(
 def _enqueue_celery(
     reporter: EffectReporter, name: str, task: Any, arguments: tuple[Any, ...], options: dict[str, Any]
 ) -> PendingResult:
-    """The request may store the id of the result, by which the task then finds its row."""
+    """Report a task of Celery, with a fixed id.
+
+    The request may store the id of the result, by which the task then finds its row.
+    """
     options["task_id"] = options.get("task_id") or str(uuid.uuid4())
     queued = celery_task(task, *arguments, **options) if task else None
     return _enqueue(reporter, name, *arguments, queued=queued, **options)
@@ -155,7 +158,10 @@ def _stub_huey(reporter: EffectReporter, module: Any) -> None:
 
 
 def _watch_django_tasks(reporter: EffectReporter, signals: Any) -> None:
-    """Of the real backends, one writes to the database, and the others use a queue that has its own stub."""
+    """Report the tasks that Django's dummy backend gets.
+
+    Of the real backends, one writes to the database, and the others use a queue that has its own stub.
+    """
 
     def report(sender: type, task_result: Any, **_: object) -> None:
         is_installed = importlib.import_module("django.apps").apps.is_installed

@@ -32,7 +32,10 @@ _MASK_AND_BIRTH = struct.Struct("=I76xqI")
 
 
 class Layer(ABC):
-    """Once a path is fetched, this layer alone decides what is there, even if that is nothing."""
+    """A partial copy of the file system.
+
+    Once a path is fetched, this layer alone decides what is there, even if that is nothing.
+    """
 
     def __init__(self, directory: str) -> None:
         self._directory = directory

@@ -32,7 +32,10 @@ def execution_directory(scratch: str) -> str:
 
 
 class Overlay:
-    """A checkpoint creates it once. It is not in force there, only in each replay that calls ``begin``."""
+    """The view of the file system that the replays of one checkpoint have.
+
+    A checkpoint creates it once. It is not in force there, only in each replay that calls ``begin``.
+    """
 
     def __init__(self, scratch: str) -> None:
         self.is_active = False
@@ -98,7 +101,10 @@ class Overlay:
         return f"{path}/".startswith(prefixes) or INSTALLED_PACKAGES in path
 
     def _without_links(self, path: str, *, follows: bool) -> str | None:
-        """The kernel must not follow a link within a layer, since that would lead to the real files."""
+        """Resolve the symbolic links in a path.
+
+        The kernel must not follow a link within a layer, since that would lead to the real files.
+        """
         resolved = ROOT
         remaining = _names_of(path)
         links = 0

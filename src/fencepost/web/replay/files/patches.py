@@ -27,7 +27,7 @@ from fencepost.web.replay.locks import using_file_lock
 from fencepost.web.replay.messages import FileFailure, Sleeping
 
 MAX_POLLS = 100
-"""A replay waits for a file if it sleeps this often right after it has used that file."""
+"""How often a replay may sleep right after it has used a file, before it counts as waiting for that file."""
 
 _NOT_EXPLORED = "and races in files are not explored"
 
@@ -59,11 +59,14 @@ _PARAMETERS = {
     "link": (_MOVE[0]._replace(use=Use.CHANGE), _MOVE[1]._replace(use=Use.CREATE)),
 }
 _MODULES_THAT_KEEP_FUNCTIONS = ("aiofiles.os", "glob", "tempfile")
-"""These refer to functions of ``os`` from closures, classes or default arguments."""
+"""Modules that refer to functions of ``os`` from closures, classes or default arguments."""
 
 
 class FilePatches:
-    """Once created, they stay for this process and its forks. Create them after the sandbox."""
+    """The patches that lead Python's file functions to the overlay.
+
+    Once created, they stay for this process and its forks. Create them after the sandbox.
+    """
 
     def __init__(self, overlay: Overlay, link: Link) -> None:
         self._overlay = overlay

@@ -7,13 +7,13 @@ from types import FrameType
 from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, frames_from, is_under_test
 
 Frames = Sequence[FrameType]
-"""Those of one thread, from the innermost one outward."""
+"""The frames of one thread, from the innermost one outward."""
 
 POOL_MODULES = ("concurrent.futures.thread", "multiprocessing.pool")
 
 
 def running_threads() -> dict[threading.Thread, Frames]:
-    """Return those of the project in the order in which they have started. The caller's own frames are left out."""
+    """Return the project's threads in the order in which they have started. The caller's frames are left out."""
     innermost = current_frames()
     del innermost[threading.get_ident()]  # it would form a cycle that keeps the variables of all callers alive
     threads: dict[threading.Thread, Frames] = {}

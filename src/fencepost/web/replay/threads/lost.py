@@ -28,7 +28,7 @@ from fencepost.web.replay.threads.turns import TurnTakingLink
 
 WATCH_INTERVAL_S = 0.1
 ATTRIBUTE_DEPTH = 2
-"""Enough for ``self.owner.queue``."""
+"""How many attributes are followed to find an inbox. This is enough for ``self.owner.queue``."""
 
 _MEASURES: dict[type, Callable[[Any], int]] = {
     queue.Queue: lambda inbox: inbox.unfinished_tasks,  # `qsize` takes a lock, which the lost thread may hold
@@ -41,13 +41,15 @@ _MEASURES: dict[type, Callable[[Any], int]] = {
 
 @dataclass(frozen=True)
 class _Inbox:
+    """A container through which a lost thread may get work, and how to measure its content."""
+
     thread: str
     container: object
     measure: Callable[[Any], int]
 
 
 class LostThreads:
-    """Those of the test process, and those that the imports of its checkpoint have started."""
+    """The threads that a replay lacks: those of the test process, and those that its checkpoint has started."""
 
     def __init__(self) -> None:
         self._inboxes: dict[int, _Inbox] = {}
@@ -55,10 +57,10 @@ class LostThreads:
         self._searched_for: set[threading.Thread] = set()
         self._pools: list[Any] = []
         self._replaced: list[object] = []
-        """If the parts of a pool were freed, they would close descriptors that have since become tripwires."""
+        """The old parts of the pools. If freed, they would close descriptors that have since become tripwires."""
 
     def note_running(self) -> None:
-        """Call this before a fork. The main thread serves nobody: it runs the test, or waits for the request."""
+        """Collect the inboxes, before a fork. The main thread has none: it runs the test, or waits for the request."""
         if threading.active_count() == 1:
             return
         for thread, frames in running_threads().items():
@@ -71,7 +73,7 @@ class LostThreads:
                     self._inboxes |= {id(each.container): each for each in _inboxes(name_of(thread, frames), frame)}
 
     def find_pools(self) -> None:
-        """This reads the whole heap, so leave it to the checkpoint."""
+        """Find the thread pools. This reads the whole heap, so leave it to the checkpoint."""
         if self._pool_threads != self._searched_for:
             self._searched_for = set(self._pool_threads)
             self._pools = instances_of(ThreadPoolExecutor, ThreadPool)
@@ -106,7 +108,10 @@ class _ContextForThreads(ForkContext):
 
 
 def keep_pools_in_memory() -> None:
-    """A ``ThreadPool`` would create named semaphores, which the sandbox denies and which threads do not need."""
+    """Give each new ``ThreadPool`` ordinary locks.
+
+    A ``ThreadPool`` would create named semaphores, which the sandbox denies and which threads do not need.
+    """
     pools: Any = ThreadPool
     set_up = pools._setup_queues
 
@@ -118,7 +123,7 @@ def keep_pools_in_memory() -> None:
 
 
 def _renew(pool: Any) -> None:
-    """The jobs that it still had are those of earlier requests, and are dropped."""
+    """Give a pool new threads. The jobs that it still had are those of earlier requests, and are dropped."""
     if isinstance(pool, ThreadPoolExecutor):
         unused = vars(ThreadPoolExecutor(1))
         vars(pool).update({name: unused[name] for name in ("_threads", "_work_queue", "_idle_semaphore")})

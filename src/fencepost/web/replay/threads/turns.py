@@ -44,7 +44,7 @@ class TurnTakingLink(Link):
     def __init__(self) -> None:
         super().__init__()
         self._holder: threading.Thread | None = None
-        """None outside of a replay."""
+        """The thread that has the turn. None outside of a replay."""
         self._yielding: set[threading.Thread] = set()
         self._turn_lock = threading.RLock()
 
@@ -130,12 +130,15 @@ class TurnTakingLink(Link):
 
 
 def _count_look(looks: int, busy: list[Frames]) -> int:
-    """A step may be paused for any time, so the count starts anew with each."""
+    """Return the new number of looks. A step may be paused for any time, so the count starts anew with each."""
     return 0 if any(map(_is_in_step, busy)) else looks + 1
 
 
 def _is_in_step(frames: Frames) -> bool:
-    """This includes the wait for the turn, but neither a sleep nor a wait for a connection of a pool."""
+    """Return whether a thread is in the middle of a step.
+
+    This includes the wait for the turn, but neither a sleep nor a wait for a connection of a pool.
+    """
     for frame in frames:
         if frame.f_code is TurnTakingLink.ask.__code__:
             return not isinstance(frame.f_locals.get("message"), Sleeping)
