@@ -31,7 +31,7 @@ from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_CALLS = 10
-MAX_CRASH_POINTS = 2000
+MAX_CRASH_POINTS = 2000  # more than for other faults, since the call is recorded only once
 RANDOM_DISKS = 20  # at each point, in addition to the extreme ones
 RANDOM_DISKS_PER_CANCELLATION = 2  # there are many cancellations to get through
 
