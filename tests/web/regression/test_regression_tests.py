@@ -16,7 +16,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.data.rules import Rule
 from fencepost.web.explanation.regression_tests.probes import Probe
 from fencepost.web.explanation.regression_tests.source import Source
-from fencepost.web.explanation.regression_tests.writer import Writer
+from fencepost.web.explanation.regression_tests.writer import RegressionTestWriter
 
 BUYING = "checks/sales/test_sales.py::Buying::test_needs_a_login"
 
@@ -90,14 +90,14 @@ def test_a_secret_setting_is_only_named():
 def test_a_note_costs_nothing():
     copy, crash = mock.Mock(), mock.Mock()
     note = finding(rule=Rule.STATISTIC)
-    assert Writer(copy, Options(), Results()).for_crash(note, crash) is note
+    assert RegressionTestWriter(copy, Options(), Results()).for_crash(note, crash) is note
     assert copy.mock_calls == crash.mock_calls == []
 
 
 def test_a_finding_is_kept_if_its_test_cannot_be_written():
     results = Results()
     crash = SimpleNamespace(run=mock.Mock())  # it lacks everything else
-    assert Writer(mock.Mock(), Options(), results).for_crash(finding(), crash) == finding()
+    assert RegressionTestWriter(mock.Mock(), Options(), results).for_crash(finding(), crash) == finding()
     (caveat,) = results.caveats
     assert caveat.startswith("a finding at POST /buy has no regression test, because writing that test has failed")
     crash.run.testbed.seed.restore.assert_called_once()
