@@ -62,6 +62,12 @@ def test_a_buffered_file_counts_only_when_it_is_flushed(verbs):
     assert verbs == ["open", "write", "close"]
 
 
+@pytest.mark.parametrize("function", [os.link, os.rename, os.symlink])
+def test_a_function_that_was_stored_before_the_patch_counts(verbs, function):
+    function("data", "lock")
+    assert len(verbs) == 1
+
+
 def test_code_and_the_directory_itself_do_not_count(verbs):
     Path("module.py").write_text("")
     Path(os.devnull).read_bytes()

@@ -29,7 +29,7 @@ from fencepost.program.file_objects import CompleteScan, FileHook, HookedEntry, 
 
 # A reference in a class, a closure or a default argument bypasses the replacements, but not these audit events.
 AUDITED_FILE_LOCKS = {"fcntl.flock": FileVerb.FLOCK, "fcntl.lockf": FileVerb.LOCKF}
-AUDITED_FILE_CHANGES = (ENTRY_EVENTS | file_events(FileVerb.WRITE)) - {"os.symlink"}
+AUDITED_FILE_CHANGES = ENTRY_EVENTS | file_events(FileVerb.WRITE)
 
 
 class FilePatchThread(threading.local):
