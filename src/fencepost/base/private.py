@@ -92,6 +92,7 @@ def blaming_release() -> Iterator[None]:
 
 
 def _is_own_lookup(error: AttributeError) -> bool:
+    """Return whether Fencepost has asked for the attribute. A lazy module's ``__getattr__`` only passes that on."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__) if frame.f_code.co_name != "__getattr__"]
     return str(frames[-1].f_globals.get("__name__")).startswith("fencepost.")
 

@@ -1,4 +1,4 @@
-"""Collects the original of a regression test, and puts it in the place of that test.
+"""Collects the original of a regression test, puts it in the place of that test, and records its requests.
 
 pytest and its plugins then treat the original as usual: they order it, create a test database for it, and send it to
 one worker of pytest-xdist. It has the node id of the regression test, so that only this one is selected and reported.
