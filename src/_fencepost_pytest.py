@@ -102,6 +102,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
     parser.addini("fencepost_sqlite_only", "production uses SQLite, so a request may fail on PostgreSQL", type="bool")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
+    parser.addini("fencepost_errors", "symptoms that fail --fencepost even without evidence", type="args")
+    parser.addini("fencepost_notes", "symptoms that never fail --fencepost", type="args")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
 
 

@@ -3,6 +3,7 @@
 from collections import Counter
 
 import pytest
+from fencepost.web.triage.minor import MinorChanges
 
 from fencepost.findings.kinds import Symptom
 from fencepost.storage.sql.catalog import Column, Table
@@ -11,7 +12,6 @@ from fencepost.web.data.rules import Rule
 from fencepost.web.execution.changes import Change, ChangeType, distance
 from fencepost.web.execution.names import is_named_like_log, is_statistic
 from fencepost.web.triage.harm import Harm
-from fencepost.web.triage.minor import MinorChanges
 
 
 def test_harm_is_told_from_noise(project):

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Schedule
-from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.data.rules import Evidence, Rank, Rule
 
 
 class Scenario(Enum):
@@ -45,6 +45,10 @@ class Finding:
     affects: frozenset[str]
     """What tells two bugs at one place apart, and is never empty: columns, tables, an invariant or the response."""
     rule: Rule
+    evidence: Evidence | None = None
+    """The consequence that was shown. An error lacks one only if the user has raised its symptom."""
+    is_exception: bool = False
+    """Whether its symptom is an unhandled exception."""
     endpoints: Sequence[str]
     """The endpoint of the request, and for ``Scenario.PAIR`` also that of the other one."""
     test: str
@@ -64,11 +68,12 @@ class Finding:
         return [self.test, self.other_test] if self.other_test else [self.test]
 
     @property
-    def is_exception(self) -> bool:
-        """Whether its only harm is an unhandled exception."""
-        return self.rule is Rule.EXCEPTION
+    def is_listed(self) -> bool:
+        """Whether it gets a line in the default output even as a note."""
+        is_conspicuous = self.symptom.is_harmful or self.is_exception or self.symptom is Symptom.DUPLICATE_ROWS
+        return self.evidence is not None or (is_conspicuous and self.rule is not Rule.LOG)
 
     @property
     def is_harmful(self) -> bool:
-        """Whether it is shown by default, and fails the run. Otherwise it is a note."""
+        """Whether it fails the run. Otherwise it is a note."""
         return self.rule.rank is Rank.ERROR

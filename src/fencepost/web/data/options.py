@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Self
 
 from fencepost.base.errors import ConfigError
+from fencepost.findings.kinds import Symptom
 from fencepost.web.data.recordings import RecordedUnit, without_operation
 from fencepost.web.data.units import Delivery
 
@@ -32,7 +33,7 @@ class Budget:
 
 @dataclass(frozen=True, kw_only=True)
 class Declarations:
-    """What the user says about production. The entries may have the wildcards of a shell."""
+    """What the user says about production. Tables, columns and endpoints may have the wildcards of a shell."""
 
     logs: Sequence[str] = ()
     """Tables on which nothing depends."""
@@ -40,6 +41,10 @@ class Declarations:
     """Columns on which nothing depends, as ``TABLE.COLUMN``."""
     exclusive: Sequence[str] = ()
     """Endpoints that never run twice at once, as in ``EndpointFilter``."""
+    errors: Collection[str] = ()
+    """Symptoms that fail the run even without evidence."""
+    notes: Collection[str] = ()
+    """Symptoms that never do."""
 
     def __post_init__(self) -> None:
         for entry in self.logs:
@@ -48,6 +53,11 @@ class Declarations:
         for entry in self.statistics:
             if len(entry.split()) != 1 or "," in entry or "." not in entry.strip("."):
                 raise ConfigError(f"invalid entry {entry!r} in fencepost_statistics; expected TABLE.COLUMN")
+        for option, symptoms in (("fencepost_errors", self.errors), ("fencepost_notes", self.notes)):
+            if unknown := set(symptoms).difference(Symptom):
+                raise ConfigError(f"unknown symptom {min(unknown)!r} in {option}; choose from {', '.join(Symptom)}")
+        if both := set(self.errors).intersection(self.notes):
+            raise ConfigError(f"{min(both)} is in both fencepost_errors and fencepost_notes")
 
     def has_log(self, table: str) -> bool:
         return any(fnmatchcase(table, entry) for entry in self.logs)

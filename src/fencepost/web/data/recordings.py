@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from fencepost.storage.sql.effects import Isolation
 from fencepost.web.data.schemas import PostgresSchema, Schema
-from fencepost.web.data.units import Delivery, Intent, UnitKind
+from fencepost.web.data.units import Delivery, Intent, UnitKind, Words
 
 CLIENT_PACKAGES = ("redis", "valkey")
 
@@ -92,6 +92,7 @@ class RecordedUnit:
     ordinal_at_route: int = 1
     """Its number among the requests of that test to the same route, whatever their operations are."""
     intent: Intent = Intent.WRITE
+    typed_words: Words = field(default=frozenset(), repr=False)
     delivery: Delivery = field(default_factory=Delivery)
     code: str
     """The code of its outcome in the test, such as an HTTP status."""

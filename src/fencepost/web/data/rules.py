@@ -1,10 +1,30 @@
-"""The rules that decide what becomes of an outcome which no serial order explains.
+"""The evidence that makes an error of an outcome, and the rules for all other outcomes.
 
-The package ``triage`` only chooses a rule. Whether that fails the run stands here and nowhere else, and
-``python -m fencepost.web.data.rules`` prints the table for the manual.
+``triage/evidence.py`` looks for the evidence. ``python -m fencepost.web.data.rules`` prints the tables for the manual.
 """
 
 from enum import Enum, IntEnum, auto
+
+
+class Evidence(Enum):
+    """A consequence that a run has shown, from the most convincing to the least."""
+
+    STAYS_BROKEN = "an invariant fails, or a later request fails or reports a wrong amount"
+    DOUBLE_GAIN = "two requests pass one check, and gain a second row, secret, login or admission, or exceed a limit"
+    WRONG_VALUE = "a computed value is wrong, or a state that the application has set is undone"
+    REPEATED_EFFECT = "a call, a task or a mail happens too often, or for a transaction that never commits"
+    LOST_DATA = "despite a retry, an amount is missing, or a value that the request has brought or overwritten"
+    FAILED_REQUEST = "two requests deadlock, or one raises an exception although both serial orders accept both"
+
+    @property
+    def code(self) -> str:
+        """The name in reports. These are public."""
+        return _code_of(self)
+
+    @property
+    def rank(self) -> int:
+        """A sort key that puts the most convincing first."""
+        return list(Evidence).index(self)
 
 
 class Rank(IntEnum):
@@ -13,46 +33,23 @@ class Rank(IntEnum):
     ERROR = auto()
     """It is shown, and fails the run."""
     NOTE = auto()
-    """It is shown with ``-v``, and fails the run with ``--fencepost-strict``."""
+    """It is explained with ``-v``, and fails the run with ``--fencepost-strict``."""
     DISMISSED = auto()
     """It is only counted."""
 
 
 class Rule(Enum):
-    """The reason for the rank of an outcome.
+    """The reason for the rank of an outcome."""
 
-    A rule that guesses from the name of a table or a column must not dismiss: the guess may be wrong.
-    """
+    HARM = Rank.ERROR, "there is evidence of a consequence, or fencepost_errors lists the symptom"
+    CHECKED_DUPLICATE = Rank.ERROR, "a duplicate row is such an error"
+    EXCEPTION = Rank.ERROR, "an unhandled exception is such an error"
 
-    HARM = Rank.ERROR, "the symptom does lasting harm, and no other rule applies"
-    CHECKED_DUPLICATE = (
-        Rank.ERROR,
-        "a row is created twice, although the code checks first and a serial run has one",
-    )
-    EXCEPTION = Rank.ERROR, "a request ends with an exception that it does not handle, and that no serial order raises"
-
-    NO_LASTING_HARM = Rank.NOTE, "the symptom does no lasting harm"
+    NO_EVIDENCE = Rank.NOTE, "no serial run has this outcome, but no run has shown a consequence"
     LOG = Rank.NOTE, "only new rows of a log are incorrect: of a table that is named like one, and not read beforehand"
-    TRAIL = (
-        Rank.NOTE,
-        "only new rows are incorrect that record when and how another row has changed, and stop no request",
-    )
-    GAP = Rank.NOTE, "a sort order only has a gap, and its rows are still in the correct order"
-    BLANK = Rank.NOTE, "a text is only NULL instead of empty, or the other way round"
-    VISIT = Rank.NOTE, "a row is created twice of which a repeat of the request only moves the time"
-    STATISTIC = Rank.NOTE, "only a counter is incorrect that is named like a statistic, and to which a request adds 1"
-    POSITION = Rank.NOTE, "two new rows only share a value in a column that is named like a position in a list"
-    TIME = Rank.NOTE, "only a time is incorrectly set or empty; if its update is lost, it is named like `last_seen`"
-    REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
-    ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
-    REDIRECT = Rank.NOTE, "both only set the same values and are redirected, where a serial run does not redirect one"
-    UNANSWERED = Rank.NOTE, "two runs of a task or a command both go through, but leave the rows of one"
+    REPAIRED = Rank.NOTE, "a retry or a later request repairs the outcome"
     MOCKED_LOCK = Rank.NOTE, "the test has mocked a lock, which may prevent the race in production"
-    NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
-    LOOKUP = (
-        Rank.NOTE,
-        "a GET only repeats a call or a row, fills a cache differently, or is served despite a crash",
-    )
+    LOWERED = Rank.NOTE, "fencepost_notes lists the symptom"
 
     DECLARED = Rank.DISMISSED, "only what fencepost_logs or fencepost_statistics declares is incorrect"
     CLEAN_REFUSAL = Rank.DISMISSED, "a request is refused because of the other one, and leaves nothing behind"
@@ -75,7 +72,16 @@ class Rule(Enum):
     @property
     def code(self) -> str:
         """The name in reports. These are public."""
-        return self.name.lower().replace("_", "-")
+        return _code_of(self)
+
+
+def _code_of(member: Enum) -> str:
+    return member.name.lower().replace("_", "-")
+
+
+def evidence_table() -> str:
+    rows = [f"| `{evidence.code}` | {evidence.value} |" for evidence in Evidence]
+    return "\n".join(["| Evidence | A run has shown that |", "|---|---|", *rows])
 
 
 def markdown_table() -> str:
@@ -84,4 +90,4 @@ def markdown_table() -> str:
 
 
 if __name__ == "__main__":
-    print(markdown_table())
+    print(evidence_table(), markdown_table(), sep="\n\n")

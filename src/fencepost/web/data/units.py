@@ -6,6 +6,7 @@ a status code is, or a worker. Since most units are requests, the rest of the pl
 them, and calls its name an *endpoint*.
 """
 
+import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -13,6 +14,15 @@ from enum import Enum, StrEnum, auto
 from typing import Protocol
 
 from fencepost.program.call_sites import CallStack
+
+Words = frozenset[str]
+
+_WORD = re.compile(r"\d+\.\d+|[^\W_]+")
+
+
+def words_in(text: str) -> Words:
+    """Return the words and numbers of a text, in a form that is the same in a payload and in the database."""
+    return frozenset(word.rstrip("0").rstrip(".") if "." in word else word for word in _WORD.findall(text.lower()))
 
 
 class UnitKind(StrEnum):
@@ -171,6 +181,10 @@ class Unit(Protocol):
 
     @property
     def intent(self) -> Intent: ...
+
+    @property
+    def typed_words(self) -> Words:
+        """The words of what a user has entered, with the names of the fields."""
 
     @property
     def is_expected_to_write(self) -> bool:

@@ -17,6 +17,7 @@ NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 _TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
 _RANDOM = re.compile(r"<new>|<volatile>")
+_PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
 _STRING = re.compile(r"'(?:[^']|'')*'")
 _SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 _ASSIGNED = re.compile(r'(\w+)"?\s*=')
@@ -42,6 +43,16 @@ class Change:
     """The new value of a cell, or all values of a new row."""
     is_reference: bool = field(default=False, compare=False)
     """Whether the column is part of a foreign key."""
+    content: Mapping[str, str] = field(default_factory=dict, compare=False)
+    """The cells of a new row, without its generated key, its references, its times and its NULLs."""
+    parents: frozenset[tuple[str, str]] = field(default=frozenset(), compare=False)
+    """The table and the key of each row that a new row refers to."""
+
+    @property
+    def name(self) -> str:
+        """Its ``table.column``, or the table of a whole row. The keys within JSON are data, and are left out."""
+        column = _PATH_IN_COLUMN.sub("", self.column)
+        return f"{self.table}.{column}" if column else self.table
 
     @property
     def cell(self) -> tuple[str, str, str]:
@@ -132,7 +143,18 @@ def _table_changes(
                 yield Change(
                     ChangeType.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references
                 )
-    yield from (Change(ChangeType.INSERT, name, after=_describe(cells.items())) for cells in added)
+    for cells in added:
+        ignored = references | {column for column in key if len(key) == 1 and is_random(cells.get(column, ""))}
+        content = {path: text for path, text in cells.items() if path not in ignored and text not in (NULL, TIME, "")}
+        parents = frozenset(_parents(table, cells))
+        yield Change(ChangeType.INSERT, name, after=_describe(cells.items()), content=content, parents=parents)
+
+
+def _parents(table: Table, cells: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    for key in table.foreign_keys:
+        values = [cells.get(column, NULL) for column in key.columns]
+        if NULL not in values:
+            yield key.parent, _describe(zip(key.parent_columns, values, strict=True))
 
 
 def _describe(cells: Iterable[tuple[str, str]]) -> str:

@@ -1,19 +1,17 @@
 """What the names of tables and columns suggest. That may make a note of an error, but must never hide one."""
 
 import re
-from collections import Counter
-from dataclasses import replace
 from decimal import Decimal
 
 from fencepost.storage.sql.catalog import Table
-from fencepost.web.execution.changes import NULL, NUMBER, Change, Changes
+from fencepost.web.execution.changes import NULL, NUMBER, Change
 
 _PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)
 _STATISTIC = re.compile(
     r"(^|[_.])((views?|hits?|visits?|clicks?|impressions?|searches|additions)(_count|_total)?|login_count)$"
 )
 _LAST_USE = re.compile(r"last|updated|modified|changed|edited|seen|accessed|viewed|visited", re.IGNORECASE)
-_POSITION = re.compile(r"(^|(?<=, ))(position|ordering|_?order|(sort|display)_?(order|index|key))=-?[\d.]+(?=, |$)")
+_POSITION = re.compile(r"position|ordering|_?order|(sort|display)_?(order|index|key)")
 # The lookbehinds keep out the words that merely end in "log": catalog, blog, dialog and backlog.
 _LOG_TABLE = re.compile(
     r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)(?<!back)log(s|entry|_entries)?$|audit(?!ori|ion)|histor"
@@ -47,6 +45,6 @@ def is_time_of_last_use(change: Change) -> bool:
     return change.is_timestamp and bool(_LAST_USE.search(change.column))
 
 
-def without_positions(changes: Changes) -> Changes:
-    """Leave out where in a sorted list each new row stands."""
-    return Counter(replace(change, after=_POSITION.sub("", change.after)) for change in changes.elements())
+def is_position(column: str) -> bool:
+    """Return whether a column is named like the place of a row in a sorted list."""
+    return bool(_POSITION.fullmatch(column))

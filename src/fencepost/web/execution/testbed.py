@@ -153,6 +153,10 @@ class RequestRun:
         return [result.outline for result in self.results]
 
     @property
+    def logins(self) -> int:
+        return sum(result.logins for result in self.results)
+
+    @property
     def violations(self) -> Violations:
         """The broken invariants, without those that fail even without a race or a crash."""
         return {name: text for name, text in self.observation.violations.items() if name not in self.testbed.excused}

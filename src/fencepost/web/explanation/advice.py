@@ -15,7 +15,7 @@ from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import Failure, FailureCause
 from fencepost.web.triage.harm import THE_CACHE, Harm
-from fencepost.web.triage.minor import looks_up
+from fencepost.web.triage.values import lookups
 
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
 _FIXED_BY_LOCK = (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT, Kind.RACE_CONDITION, Kind.LOST_EFFECT)
@@ -44,7 +44,7 @@ _FOR_FAILURES = {
 def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow | None, orm: OrmName) -> str:
     harm = race.harm
     has_transaction = False
-    if harm.symptom is Symptom.DUPLICATE_ROWS and looks_up(race.baseline.alone[0], harm.subject):
+    if harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject)):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
     if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL:
         if advice := _advice_on_locks(window):

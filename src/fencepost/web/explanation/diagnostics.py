@@ -13,7 +13,6 @@ from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Finding, FormerIdentity, Scenario
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import Delivery, Retry, UnitKind
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import ChangeType, inserted_tables
@@ -90,7 +89,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     """
     harm, run = race.harm, race.run
     recordings = [part.replayer.recording for part in parts]
-    failure = failure_of(run) if harm.rule is Rule.EXCEPTION else None
+    failure = failure_of(run) if harm.is_exception else None
     lock_orders = failure.lock_orders if failure else ()
     window = None if lock_orders else find_window(race, scenario, parts)
     place = place_of_deadlock(lock_orders) if lock_orders else place_of_race(race, window)
@@ -232,6 +231,8 @@ def _finding(
         subject=harm.subject,
         affects=frozenset(map(one_line, harm.affects)),
         rule=harm.rule,
+        evidence=harm.proof.evidence if harm.proof else None,
+        is_exception=harm.is_exception,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         other_test=next((each.test for each in recordings if each.test != recordings[0].test), ""),

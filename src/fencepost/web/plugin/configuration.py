@@ -38,6 +38,8 @@ def options_of(config: pytest.Config) -> Options:
             logs=config.getini("fencepost_logs"),
             statistics=config.getini("fencepost_statistics"),
             exclusive=config.getini("fencepost_exclusive"),
+            errors=config.getini("fencepost_errors"),
+            notes=config.getini("fencepost_notes"),
         ),
     )
 

@@ -264,6 +264,7 @@ class Recorder:
             ordinal=self._ordinals[request.endpoint],
             ordinal_at_route=self._ordinals[without_operation(request.endpoint)],
             intent=request.intent,
+            typed_words=request.typed_words,
             delivery=request.delivery,
             code=outcome.code,
             orm=trace.orm,

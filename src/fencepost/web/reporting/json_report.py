@@ -70,6 +70,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
         "affects": sorted(finding.affects),
         "harmful": finding.is_harmful,
         "rule": finding.rule.code,
+        "evidence": finding.evidence.code if finding.evidence else None,
         "accepted": report.acceptance.accepts(finding),
         "key": _key(key_of(finding, report.scope.root)),
         "endpoints": [one_line(name) for name in finding.endpoints],

@@ -57,6 +57,7 @@ def explore_crashes(
             crashes += 1
     is_complete = len(points) <= budget and not testbed.obstacles
     harmful = [_with_follower(crash, followers) for crash in found.values()]
+    harmful = [replace(crash, harm=crash.harm.as_configured(testbed.declarations)) for crash in harmful]
     return harmful, Exploration(Scenario.CRASH, crashes, is_complete)
 
 

@@ -18,14 +18,15 @@ from fencepost.schedules.executions import Schedule
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.recordings import SESSION_TABLES
-from fencepost.web.data.rules import Rule
+from fencepost.web.data.rules import Evidence, Rule
 from fencepost.web.data.units import Ending, Reason
 from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.names import is_time_of_last_use
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import Effect, QueuedTask
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.baseline import Baseline, UsualAnswer
-from fencepost.web.triage.harm import Harm, Judgment
+from fencepost.web.triage.harm import Harm, Judgment, Proof
 from fencepost.web.triage.races import judge_race
 
 
@@ -77,7 +78,7 @@ def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStar
         raise NotExamined("fails even if it starts after the request" + (f" ({outcome.error})" if outcome else ""))
     testbed.learn(serial, testbed.run_anew(*parts))
     answers = [UsualAnswer(outline) for outline in serial.outlines]
-    baseline = Baseline(part.replayer.recording, [once, testbed.run(parts[1])], [serial, serial], answers)
+    baseline = Baseline(parts, [once, testbed.run(parts[1])], [serial, serial], answers)
 
     schedules = 0
     notes = []
@@ -91,9 +92,9 @@ def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStar
         if not isinstance(judgment, Harm) or not isinstance(repeated, Harm):
             testbed.dismissals[judgment if isinstance(judgment, Rule) else Rule.UNCONFIRMED] += 1
         elif judgment.is_error:
-            return EarlyStart(schedules, HarmfulRace(judgment, run, baseline).demoted_for_mocked_locks())
+            return EarlyStart(schedules, HarmfulRace(judgment, run, baseline).with_final_rank())
         else:
-            notes.append(HarmfulRace(judgment, run, baseline))
+            notes.append(HarmfulRace(judgment, run, baseline).with_final_rank())
     return EarlyStart(schedules, next(iter(notes), None))
 
 
@@ -121,8 +122,12 @@ def _judge(run: RequestRun, baseline: Baseline, task: EarlyTask) -> Judgment | N
     if outcome is not None and outcome.reason is Reason.POSTPONED:
         return Rule.CLEAN_REFUSAL
     if outcome is not None and outcome.error:
-        return Harm(Symptom.SERVER_ERROR, task.queued.name, rule=Rule.EXCEPTION)
+        return Harm(Symptom.SERVER_ERROR, task.queued.name, is_exception=True).shown_by(Proof(Evidence.FAILED_REQUEST))
     judgment = judge_race(run, baseline, Scenario.EARLY_START)
-    if isinstance(judgment, Harm) and judgment.symptom is Symptom.EFFECT_LOST:
-        return replace(judgment, rule=Rule.HARM)
+    if isinstance(judgment, Harm) and judgment.rule is Rule.NO_EVIDENCE and _lacks_work(judgment):
+        return judgment.shown_by(Proof(Evidence.LOST_DATA))
     return judgment
+
+
+def _lacks_work(harm: Harm) -> bool:
+    return harm.symptom is Symptom.EFFECT_LOST or not all(map(is_time_of_last_use, harm.missing))

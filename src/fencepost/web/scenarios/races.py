@@ -41,9 +41,12 @@ class HarmfulRace:
     reference: RequestRun | None = None
     """The same three requests without a race, if an endpoint is broken."""
 
-    def demoted_for_mocked_locks(self) -> Self:
-        is_doubtful = self.harm.is_error and any(result.mocked_locks for result in self.run.results)
-        return replace(self, harm=replace(self.harm, rule=Rule.MOCKED_LOCK)) if is_doubtful else self
+    def with_final_rank(self) -> Self:
+        """Return the race with the rank that the user has chosen, or as a note if a lock was mocked."""
+        harm = self.harm.as_configured(self.run.testbed.declarations)
+        if harm.is_error and any(result.mocked_locks for result in self.run.results):
+            harm = replace(harm, rule=Rule.MOCKED_LOCK)
+        return replace(self, harm=harm)
 
 
 def _cause_of(harm: Harm) -> Hashable:
@@ -129,7 +132,7 @@ class RequestRace:
                 if isinstance(result, Rule):
                     testbed.dismissals[result] += 1
                 else:
-                    new.append(result.demoted_for_mocked_locks())
+                    new.append(result.with_final_rank())
                     self._confirmed_causes.add(_cause_of(race.harm))
         self.found += new
         return new
@@ -170,7 +173,7 @@ class RequestRace:
             usual_answer(alone[0], lambda: again(parts[0]), other=alone[1], serial=serial[1], actor=0),
             usual_answer(alone[1], lambda: again(parts[1]), other=alone[0], serial=serial[0], actor=1),
         ]
-        return Baseline(self._parts[0].replayer.recording, alone, serial, answers)
+        return Baseline(parts, alone, serial, answers)
 
     def _search(self) -> Iterator[Execution]:
         """Yield each execution right after it has run or was recalled. The schedules through the windows go first."""

@@ -8,19 +8,19 @@ the second request writes nothing and answers differently than it does by itself
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Self
 
 from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.execution.actors import ActorResult
+from fencepost.web.data.units import Words
+from fencepost.web.execution.actors import ActorPart, ActorResult
 from fencepost.web.execution.changes import Changes, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
 
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
 """A time, or one of ``GENERATED_IDS``. Two responses that differ only in these say the same."""
 _WORD = re.compile(r"\w+")
-
-Words = frozenset[str]
 
 
 @dataclass(frozen=True)
@@ -119,13 +119,27 @@ def _count_writes(run: RequestRun, actor: int) -> int:
 class Baseline:
     """The correct runs of two requests, A and B, with which their races are compared."""
 
-    recording: RecordedUnit
-    """The recording of A."""
+    parts: Sequence[ActorPart]
     alone: Sequence[RequestRun]
     """A by itself, and B by itself."""
     serial: Sequence[RequestRun]
     """A then B, and B then A."""
     answers: Sequence[UsualAnswer]
+
+    @property
+    def recording(self) -> RecordedUnit:
+        """The recording of A."""
+        return self.parts[0].replayer.recording
+
+    @cached_property
+    def repeats(self) -> list[RequestRun]:
+        """A twice in a row, and B twice in a row, as far as that can be replayed. They run only on demand."""
+        testbed = self.alone[0].testbed
+        runs = []
+        for part in self.parts:
+            with testbed.ignoring_obstacle([part]):
+                runs.append(testbed.run(part, part))
+        return runs
 
     def accepted(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it got the response that it gets by itself."""

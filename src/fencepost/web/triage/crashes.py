@@ -8,7 +8,6 @@ from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.rules import Rule
-from fencepost.web.data.units import Intent
 from fencepost.web.execution.actors import CACHED_FOR_GOOD
 from fencepost.web.execution.changes import (
     Change,
@@ -20,6 +19,7 @@ from fencepost.web.execution.changes import (
 )
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import EffectKind
+from fencepost.web.triage.evidence import proof_of_crash
 from fencepost.web.triage.harm import (
     Harm,
     Judgment,
@@ -32,8 +32,7 @@ from fencepost.web.triage.harm import (
     tables_of,
     worst,
 )
-from fencepost.web.triage.minor import MinorChanges, View
-from fencepost.web.triage.ranking import are_statistics, ranked
+from fencepost.web.triage.values import are_statistics
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,22 +76,21 @@ def judge_crash(runs: CrashRuns) -> Judgment | None:
 def _judge_outcome(runs: CrashRuns) -> Judgment | None:
     judgment = _judge(runs)
     if not isinstance(judgment, Harm) and isinstance(in_logs := _harm_to_rows(runs.with_logs()), Harm):
-        judgment = replace(in_logs, rule=Rule.LOG)
+        judgment = in_logs.as_note(Rule.LOG)
     if judgment is None:
         is_correct = runs.retried.declared_changes in (runs.once.declared_changes, runs.twice.declared_changes)
         return None if is_correct else Rule.DECLARED
-    if _is_failed_login(runs):
-        return Rule.FAILED_LOGIN
-    # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
-    is_served = runs.recording.intent is Intent.READ and runs.retried.outlines[-1] == runs.once.outlines[0]
-    if is_served and isinstance(judgment, Harm) and judgment.is_error:
-        return replace(judgment, rule=Rule.LOOKUP)
-    return judgment
+    return Rule.FAILED_LOGIN if _is_failed_login(runs) else judgment
 
 
 def _judge(runs: CrashRuns) -> Judgment | None:
-    outside = _harm_to_outside(runs)
-    judgment = worst([_harm_to_rows(runs), outside and ranked(outside, [runs.once], runs.recording.intent)])
+    def proven(judgment: Judgment | None) -> Judgment | None:
+        if not isinstance(judgment, Harm):
+            return judgment
+        correct = [runs.once, runs.twice] if runs.may_count_twice else [runs.once]
+        return judgment.shown_by(proof_of_crash(judgment, runs.recording, runs.retried, correct))
+
+    judgment = worst(map(proven, [_harm_to_rows(runs), _harm_to_outside(runs)]))
     if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
         return _as_broken_by_crash(judgment, runs)
     return judgment
@@ -129,15 +127,7 @@ def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
 
 
 def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
-    def judge(view: View) -> Judgment | None:
-        judgment = _compare_rows(runs, view)
-        return judgment and ranked(judgment, [runs.once], runs.recording.intent)
-
-    return MinorChanges.of([runs.once], runs.retried.changes, runs.once, runs.twice).judge(judge)
-
-
-def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:
-    changes, once, twice, crashed = (view(run.changes) for run in (runs.retried, runs.once, runs.twice, runs.crashed))
+    changes, once, twice, crashed = (run.changes for run in (runs.retried, runs.once, runs.twice, runs.crashed))
     if changes == once or (runs.may_count_twice and changes == twice):
         return None
     if not crashed or (runs.may_count_twice and not once - crashed):

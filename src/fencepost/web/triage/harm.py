@@ -1,13 +1,14 @@
 """What a race or a crash has done wrong."""
 
-import re
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple, Self
 
 from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
-from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.data.options import Declarations
+from fencepost.web.data.rules import Evidence, Rank, Rule
 from fencepost.web.data.units import Reason
 from fencepost.web.execution.changes import Change, Changes, without_times
 from fencepost.web.execution.testbed import RequestRun
@@ -16,7 +17,13 @@ from fencepost.web.replay.messages import Effect
 THE_CACHE = "the cache"
 """The subject of a harm that involves no table."""
 
-_PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
+
+class Proof(NamedTuple):
+    """A consequence, and what shows it."""
+
+    evidence: Evidence
+    change: Change | None = None
+    """The wrong cell, or the row that is too many or missing."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +43,10 @@ class Harm:
     """The name of the invariant that is broken, if any."""
     follower: str = ""
     """The endpoint that is broken, if that is another one."""
-    rule: Rule = Rule.HARM
+    is_exception: bool = False
+    """Whether the symptom is an unhandled exception."""
+    proof: Proof | None = None
+    rule: Rule = Rule.NO_EVIDENCE
     former_subject: str = ""
     """The table that release 0.6 has named for this outcome, if that may be another one."""
 
@@ -50,7 +60,7 @@ class Harm:
     @property
     def is_damage(self) -> bool:
         """Whether it is an error that lasts. A mere exception must not end the search for one."""
-        return self.is_error and self.rule is not Rule.EXCEPTION
+        return self.is_error and not self.is_exception
 
     @property
     def is_only_in_responses(self) -> bool:
@@ -63,19 +73,35 @@ class Harm:
     @property
     def affects(self) -> frozenset[str]:
         """The names of what is wrong, as in ``Finding.affects``."""
-        if self.rule is Rule.EXCEPTION:
+        if self.is_exception:
             return frozenset({"response"})
         changes = self.extra + self.missing
-        names = {_name_of(change) for change in without_times(changes) or changes}
+        names = {change.name for change in without_times(changes) or changes}
         if self.invariant:
             names.add(f"invariant {self.invariant}")
         return frozenset(names or {self.subject})
 
+    def shown_by(self, proof: Proof | None) -> Self:
+        """Return the harm as an error if there is a proof, and otherwise unchanged."""
+        return replace(self, proof=proof, rule=self._rule_as_error) if proof else self
 
-def _name_of(change: Change) -> str:
-    """Return its column, or the table of a whole row. The keys within a JSON column are data, and are left out."""
-    column = _PATH_IN_COLUMN.sub("", change.column)
-    return f"{change.table}.{column}" if column else change.table
+    def as_note(self, rule: Rule) -> Self:
+        """Return the harm without its proof, which this rule refutes."""
+        return replace(self, proof=None, rule=rule)
+
+    def as_configured(self, declarations: Declarations) -> Self:
+        """Return the harm with the rank that the user has given to its symptom, if any."""
+        if self.symptom in declarations.notes and self.is_error:
+            return replace(self, rule=Rule.LOWERED)
+        if self.symptom in declarations.errors and self.rule in (Rule.NO_EVIDENCE, Rule.REPAIRED):
+            return replace(self, rule=self._rule_as_error)
+        return self
+
+    @property
+    def _rule_as_error(self) -> Rule:
+        if self.is_exception:
+            return Rule.EXCEPTION
+        return Rule.CHECKED_DUPLICATE if self.symptom is Symptom.DUPLICATE_ROWS else Rule.HARM
 
 
 Judgment = Harm | Rule
@@ -88,10 +114,11 @@ def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
     The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first.
     """
 
-    def mildness(judgment: Judgment) -> tuple[Rank, int]:
+    def mildness(judgment: Judgment) -> tuple[Rank, bool, int]:
         if isinstance(judgment, Rule):
-            return judgment.rank, 0
-        return judgment.rule.rank, judgment.symptom.rank
+            return judgment.rank, True, 0
+        is_conspicuous = judgment.is_error or judgment.is_exception or judgment.symptom.is_harmful
+        return judgment.rule.rank, not is_conspicuous, judgment.symptom.rank
 
     found = [judgment for judgment in judgments if judgment is not None]
     return min(found, key=mildness) if found else None
@@ -108,18 +135,20 @@ def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
 
 def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
     """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
-    if isinstance(judgment, Harm):
-        return replace(judgment, symptom=Symptom.BROKEN, rule=Rule.HARM)
-    return Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
+    if not isinstance(judgment, Harm):
+        judgment = Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
+    return replace(judgment, symptom=Symptom.BROKEN, is_exception=False).shown_by(Proof(Evidence.STAYS_BROKEN))
 
 
 def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
     """Return the harm of a run that has broken an invariant. The user's word goes before any rule of triage."""
     name = min(run.violations)
     if isinstance(judgment, Harm) and judgment.subject in run.observation.changed_tables:
-        return Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
-    subject = first_written(run, tables_of(run.changes) or run.observation.changed_tables)
-    return Harm(Symptom.BROKEN_INVARIANT, subject, invariant=name)
+        harm = Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
+    else:
+        subject = first_written(run, tables_of(run.changes) or run.observation.changed_tables)
+        harm = Harm(Symptom.BROKEN_INVARIANT, subject, invariant=name)
+    return harm.shown_by(Proof(Evidence.STAYS_BROKEN))
 
 
 def surplus_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:

@@ -8,11 +8,13 @@ from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import Intent, Reason
 from fencepost.web.execution.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.triage.baseline import Baseline, words_of, write_differently
+from fencepost.web.triage.baseline import Baseline
+from fencepost.web.triage.evidence import gains_beyond_rows, proof_of_race
 from fencepost.web.triage.failures import failure_of, locked_by
 from fencepost.web.triage.harm import (
     Harm,
@@ -24,8 +26,6 @@ from fencepost.web.triage.harm import (
     tables_of,
     worst,
 )
-from fencepost.web.triage.minor import MinorChanges, View, trails_of
-from fencepost.web.triage.ranking import ranked, rule_for_claim, rule_for_duplicate
 
 
 def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
@@ -40,7 +40,7 @@ def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> 
         return judgment
     in_logs = _judge(race.with_logs(), baseline.with_logs(), scenario)
     if isinstance(in_logs, Harm):
-        return replace(in_logs, rule=Rule.LOG)
+        return in_logs.as_note(Rule.LOG)
     if judgment is not None:
         return judgment
     if not all(baseline.accepted(race)) and all(race.outlines != run.outlines for run in baseline.serial):
@@ -51,17 +51,21 @@ def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> 
 
 
 def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
-    accepts_too_many = baseline.accepts_too_many(race)
-    one_gives_way = accepts_too_many and _one_gives_way(race, baseline)
-    if accepts_too_many and not one_gives_way and _both_gain(race, baseline, scenario):
-        return _gained_twice(race, baseline)
+    def proven(judgment: Judgment | None) -> Judgment | None:
+        if not isinstance(judgment, Harm):
+            return judgment
+        return judgment.shown_by(proof_of_race(judgment, race, baseline, scenario))
 
     found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
-    outside = [ranked(each, baseline.alone, baseline.recording.intent) for each in found if each]
-    judgment = worst([*outside, _harm_to_rows(race, baseline, scenario)])
-    if one_gives_way:
+    judgment = worst(map(proven, [*found, *_compare_rows(race, baseline, scenario)]))
+    if not baseline.accepts_too_many(race):
+        return judgment
+    if _one_gives_way(race, baseline):
         return worst([judgment, Rule.NO_GAIN])
-    claim = _claimed_twice(race, baseline) if accepts_too_many else None
+    has_more_rows = inserted_tables(race.changes) - inserted_tables(baseline.serial[0].changes)
+    if has_more_rows or (race.changes and gains_beyond_rows(race, baseline, scenario)):
+        return worst([proven(_gained_twice(race, baseline)), judgment])
+    claim = proven(_claimed_twice(race, baseline))
     # Other harm of the same rank says more than a claim, which shows only in the responses.
     if isinstance(claim, Harm) and isinstance(judgment, Harm) and judgment.rule.rank <= claim.rule.rank:
         return judgment
@@ -81,7 +85,7 @@ def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
 
     That is not so if it makes all of its writes, and merely ignores that their conditions match no row.
     """
-    if sum(each.logins for each in race.results) > sum(each.logins for each in baseline.serial[0].results):
+    if race.logins > baseline.serial[0].logins:
         return False
     for actor, serial in enumerate(reversed(baseline.serial)):  # the order in which that actor comes second
         refused = {table for each in _writes(serial, actor) for table in each.effects.written_tables}
@@ -95,23 +99,6 @@ def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
 
 def _writes(run: RequestRun, actor: int) -> list[Statement]:
     return [each for each in run.statements if each.actor == actor and each.has_committed_writes]
-
-
-def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
-    """Return whether two requests that were both accepted have each got something that only one should have."""
-    changes = race.changes
-    if not changes:
-        return False
-    if scenario is not Scenario.DOUBLE_SUBMIT and write_differently(baseline.alone):
-        return True
-    if scenario is Scenario.DOUBLE_SUBMIT and race.testbed.contended:
-        return True  # there was enough for only one
-    serial = baseline.serial[0]
-    bodies = {words_of(result) for result in race.results if result.response and result.response.is_json}
-    has_two_secrets = len(bodies) > 1 and any(change.verb is not ChangeType.INSERT for change in changes)
-    has_more_logins = sum(each.logins for each in race.results) > sum(each.logins for each in serial.results)
-    surplus = inserted_tables(changes) - inserted_tables(serial.changes)
-    return has_two_secrets or has_more_logins or bool(surplus.keys() - trails_of(baseline.alone, serial))
 
 
 def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
@@ -137,25 +124,15 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
-    rule = rule_for_claim(race, baseline.recording, refusal)
-    if rule.rank is Rank.DISMISSED:
-        return rule
-    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
+    if baseline.recording.intent is Intent.DELETE and refusal.reason is not Reason.TOO_LATE:
+        return Rule.REPEATED_DELETE
+    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables))
 
 
-def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
-    def judge(view: View) -> Judgment | None:
-        found = _compare_rows(race, baseline, scenario, view)
-        return worst(ranked(each, baseline.alone, baseline.recording.intent) for each in found)
-
+def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Sequence[Judgment]:
+    """Return the symptoms in the rows. There are several if it takes their evidence to choose between them."""
     changes = race.changes
-    return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes), baseline.serial[0]).judge(judge)
-
-
-def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view: View) -> Sequence[Judgment]:
-    """Return several harms if it takes their ranks to choose between them."""
-    changes = view(race.changes)
-    expected = min(map(view, _allowed_changes(race, baseline)), key=lambda each: distance(each, changes))
+    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
     if changes == expected:
         return []
     extra, missing = changes - expected, expected - changes
@@ -168,13 +145,11 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view
         return [harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)]
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
-    alone = [view(run.changes) for run in baseline.alone]
+    alone = [run.changes for run in baseline.alone]
     numbers = Counter(change for change in extra if change.is_numeric and not any(change in each for each in alone))
     found = [harm(Symptom.APPLIED_TWICE, numbers)] if numbers else []
     if surplus := inserted_tables(changes) - inserted_tables(expected):
-        rules = {table: rule_for_duplicate(table, surplus, baseline) for table in surplus}
-        table = first_written(race, [table for table, rule in rules.items() if rule.rank is Rank.ERROR] or surplus)
-        found.append(Harm(Symptom.DUPLICATE_ROWS, table, extra, missing, rule=rules[table]))
+        found.append(Harm(Symptom.DUPLICATE_ROWS, first_written(race, surplus), extra, missing))
         return [replace(each, former_subject=harm(each.symptom, extra).subject) for each in found]
     if found:
         return found
@@ -262,6 +237,6 @@ def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
         min(locks, default=subject),
         changes - expected,
         expected - changes,
-        rule=Rule.EXCEPTION,
+        is_exception=True,
         former_subject=former_subject,
     )

@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
-from fencepost.web.adapters.frameworks.operations import Operation, error_codes_in
+from fencepost.web.adapters.frameworks.operations import Operation, Payload, error_codes_in
 from fencepost.web.data.recordings import WITH_ERRORS
-from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind, Words
 
 NO_ROUTE = "(no route)"
 """The route in the name of an endpoint, if the URL matches none."""
@@ -93,7 +93,7 @@ class HttpRequest(ABC):
 
     kind = UnitKind.REQUEST
     delivery = Delivery()
-    operation: Operation | None
+    payload: Payload
     status: int | None = None
     """The status of the response to the test, once the hook has seen it."""
 
@@ -108,6 +108,14 @@ class HttpRequest(ABC):
     @abstractmethod
     def respond(self, production: Production) -> HttpResponse:
         """Serve the request in a replay."""
+
+    @property
+    def operation(self) -> Operation | None:
+        return self.payload.operation
+
+    @property
+    def typed_words(self) -> Words:
+        return self.payload.words
 
     @property
     def endpoint(self) -> str:

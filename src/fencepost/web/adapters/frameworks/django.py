@@ -12,7 +12,7 @@ from typing import Any
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
-from fencepost.web.adapters.frameworks.operations import MAX_BODY_BYTES, Operation, operation_of, peek
+from fencepost.web.adapters.frameworks.operations import MAX_BODY_BYTES, Payload, payload_of, peek
 from fencepost.web.adapters.stacks import tracking_awaits
 from fencepost.web.data.units import Production, Record
 
@@ -29,7 +29,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
     @functools.wraps(get_response)
     def recording(handler: Any, request: Any) -> Any:
-        recorded = _Request(request, operation_of_request(request), functools.partial(get_response, handler, request))
+        recorded = _Request(request, payload_of_request(request), functools.partial(get_response, handler, request))
         with record(recorded):
             response = get_response(handler, request)
             recorded.status = response.status_code
@@ -41,7 +41,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
             async with importlib.import_module("asgiref.sync").ThreadSensitiveContext():  # as under ASGI
                 return await get_response_async(handler, request)
 
-        recorded = _Request(request, operation_of_request(request), lambda: run_in_new_loop(serve()))
+        recorded = _Request(request, payload_of_request(request), lambda: run_in_new_loop(serve()))
         with record(recorded):
             response = await get_response_async(handler, request)
             recorded.status = response.status_code
@@ -54,9 +54,9 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def operation_of_request(request: Any) -> Operation | None:
+def payload_of_request(request: Any) -> Payload:
     content_type = request.META.get("CONTENT_TYPE", "")
-    return operation_of(content_type, request.META.get("QUERY_STRING", ""), lambda: _peek_body(request))
+    return payload_of(content_type, request.META.get("QUERY_STRING", ""), lambda: _peek_body(request))
 
 
 def response_of(response: Any) -> HttpResponse:
@@ -82,7 +82,7 @@ class _Request(HttpRequest):
     """A request that has reached a handler of Django."""
 
     request: Any
-    operation: Operation | None
+    payload: Payload
     serve: Callable[[], Any]
 
     @property

@@ -21,8 +21,8 @@ from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
 from fencepost.web.adapters.django_private import DJANGO
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
-from fencepost.web.adapters.frameworks.django import operation_of_request, response_of
-from fencepost.web.adapters.frameworks.operations import Operation
+from fencepost.web.adapters.frameworks.django import payload_of_request, response_of
+from fencepost.web.adapters.frameworks.operations import Payload
 from fencepost.web.adapters.stacks import passing_to_threads
 from fencepost.web.data.obstacles import Unsuitable
 from fencepost.web.data.units import Production, Record
@@ -120,7 +120,7 @@ class DirectCalls:
         def recording(request: Any, *arguments: Any, **options: Any) -> Any:
             if not self._is_from_factory(request):
                 return dispatch(request, *arguments, **options)
-            call = _Call(view, dispatch, request, arguments, options, operation_of_request(request))
+            call = _Call(view, dispatch, request, arguments, options, payload_of_request(request))
             with self._record(call):
                 response = dispatch(request, *arguments, **options)
                 call.status = getattr(response, "status_code", None)
@@ -150,7 +150,7 @@ class _Call(HttpRequest):
     request: Any
     arguments: tuple[Any, ...]
     options: dict[str, Any]
-    operation: Operation | None
+    payload: Payload
 
     @property
     def method(self) -> str:

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
-from fencepost.web.adapters.frameworks.operations import Operation, operation_of, peek
+from fencepost.web.adapters.frameworks.operations import Payload, payload_of, peek
 from fencepost.web.data.units import Production, Record
 
 MODULE = "flask"
@@ -36,7 +36,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
     def recording(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
         if current.get() is not None:  # a mounted application
             return call(app, environ, start_response)
-        recorded = _Request(functools.partial(call, app), app, environ, _operation_of(environ))
+        recorded = _Request(functools.partial(call, app), app, environ, _payload_of(environ))
 
         def note_status(status: str, *arguments: Any, **options: Any) -> Any:
             recorded.status = int(status.split(maxsplit=1)[0])
@@ -53,11 +53,11 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
         yield
 
 
-def _operation_of(environ: dict[str, Any]) -> Operation | None:
+def _payload_of(environ: dict[str, Any]) -> Payload:
     def peek_body() -> bytes:
         return peek(environ["wsgi.input"], environ.get("CONTENT_LENGTH"))
 
-    return operation_of(environ.get("CONTENT_TYPE", ""), environ.get("QUERY_STRING", ""), peek_body)
+    return payload_of(environ.get("CONTENT_TYPE", ""), environ.get("QUERY_STRING", ""), peek_body)
 
 
 @dataclass
@@ -67,7 +67,7 @@ class _Request(HttpRequest):
     application: Callable[..., Any]
     app: Any
     environ: dict[str, Any]
-    operation: Operation | None
+    payload: Payload
     rule: str | None = None
 
     @property

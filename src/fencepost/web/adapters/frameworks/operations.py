@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from json import loads  # tests may replace that of the module
 from typing import Any, BinaryIO
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, unquote_plus
 
 from fencepost.web.adapters.frameworks.graphql import selected_operation
+from fencepost.web.data.units import Words, words_in
 
 MAX_BODY_BYTES = 4 * 1024 * 1024
 """How much of a body is read. In a longer upload, the operation comes before the files."""
@@ -23,6 +24,7 @@ _JSON_RPC_1_KEYS = frozenset({"method", "params", "id"})
 _NAME = re.compile(r"[\w.:/$-]{1,100}")
 _CODE = re.compile(r"-?\d{1,6}|[A-Za-z_.-]{1,40}")
 """The form of an error code. Anything else may differ from one request to the next."""
+_JSON_ESCAPES = re.compile(r"(\\u[0-9a-fA-F]{4}|\\[nrt])+")
 _TEXT_PART = re.compile(r'; name="?(\w+)"?\r\n(?:[^\r\n]+\r\n)*\r\n(.*?)\r\n--', re.DOTALL)
 
 
@@ -38,6 +40,25 @@ class Operation:
     def __str__(self) -> str:
         names = ", ".join(sorted(self.names))
         return f"query {names}".rstrip() if self.is_query else names
+
+
+@dataclass(frozen=True)
+class Payload:
+    """What a client has sent in the query string and the body."""
+
+    operation: Operation | None
+    words: Words
+
+
+def payload_of(content_type: str | bytes, query_string: str | bytes, read_body: Callable[[], bytes]) -> Payload:
+    """Read a payload. ``read_body`` must leave the body to the application."""
+    texts = []
+    with contextlib.suppress(Exception):  # a test may send anything, and only the application may object to it
+        texts.append(unquote_plus(os.fsdecode(query_string)))
+        body = read_body()[:MAX_BODY_BYTES].decode(errors="replace")
+        texts += [body, unquote_plus(body)]
+        texts.append(_JSON_ESCAPES.sub(lambda escapes: loads(f'"{escapes[0]}"'), body))
+    return Payload(operation_of(content_type, query_string, read_body), words_in(" ".join(texts)))
 
 
 def operation_of(

@@ -12,7 +12,7 @@ from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
-from fencepost.web.adapters.frameworks.operations import Operation, operation_of
+from fencepost.web.adapters.frameworks.operations import Payload, payload_of
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.units import Production, Record
 
@@ -45,7 +45,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
             await call(app, scope, receive, send)
             return
         body = await _fetch_body(scope, receive)
-        recorded = _Request(functools.partial(call, app), scope, scope["path"], body, _operation_of(scope, body or []))
+        recorded = _Request(functools.partial(call, app), scope, scope["path"], body, _payload_of(scope, body or []))
 
         async def note_status(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -76,9 +76,9 @@ async def _fetch_body(scope: Scope, receive: Receive) -> list[Message] | None:
     return messages
 
 
-def _operation_of(scope: Scope, body: list[Message]) -> Operation | None:
+def _payload_of(scope: Scope, body: list[Message]) -> Payload:
     headers = {name.lower(): value for name, value in scope.get("headers", ())}
-    return operation_of(
+    return payload_of(
         headers.get(b"content-type", b""),
         scope.get("query_string", b""),
         lambda: b"".join(message.get("body", b"") for message in body),
@@ -102,7 +102,7 @@ class _Request(HttpRequest):
     scope: Scope
     path: str
     body: list[Message] | None
-    operation: Operation | None
+    payload: Payload
     routed_scope: Scope = field(default_factory=dict)
 
     @property

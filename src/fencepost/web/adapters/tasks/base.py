@@ -14,7 +14,7 @@ from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
 from fencepost.web.adapters.event_loops import run_in_new_loop
-from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, UnitKind
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, UnitKind, Words
 
 NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
 
@@ -36,6 +36,7 @@ class Call:
     outcome: Outcome | None = None
 
     intent = Intent.WRITE
+    typed_words = Words()
 
     @property
     def endpoint(self) -> str:

@@ -9,7 +9,6 @@ from fencepost.races.values import error_text
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
-from fencepost.web.data.rules import Rule
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.replayer import Replayer
@@ -92,7 +91,7 @@ class RegressionTestWriter:
         if race.harm.invariant:
             violation = source.add_invariant(race.harm.invariant)
             source.add_check("", [f"complaint = {violation}()", "assert complaint is None, complaint"])
-        elif race.harm.rule is Rule.EXCEPTION:
+        elif race.harm.is_exception:
             source.add_check("first, second", ["error = first.error or second.error", "assert not error, error"])
         elif race.harm.effect is not None:
             _check_effects_of_race(source, race)
