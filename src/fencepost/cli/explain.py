@@ -14,14 +14,14 @@ from fencepost.findings.explain.document import Block, Heading, explanation_bloc
 from fencepost.findings.explain.highlight import highlighted_lines
 from fencepost.findings.explain.texts import load_explanation, load_labels, name_of
 from fencepost.findings.kinds import Kind
-from fencepost.web.data.rules import Rank, Rule
+from fencepost.web.data.rules import Evidence, Rank, Rule
 
 PROSE_WIDTH = 80
 USAGE_ERROR = 2  # as in argparse
 
 _RANKS = {
     Rank.ERROR: "The outcome is then an error, which fails the run.",
-    Rank.NOTE: "The outcome is then a note, which `-v` shows and which fails the run only with `--fencepost-strict`.",
+    Rank.NOTE: "The outcome is then a note, which `-v` explains. It fails the run only with `--fencepost-strict`.",
     Rank.DISMISSED: "The outcome is then only counted.",
 }
 
@@ -41,7 +41,8 @@ def run(options: ExplainOptions) -> int:
 def _pages(storage: DataLayer | None) -> dict[str, Iterator[Block]]:
     kinds = {str(kind): explanation_blocks(load_explanation(kind), storage) for kind in Kind}
     others = {each.name: label_blocks(each, storage) for labels in load_labels().values() for each in labels}
-    return kinds | others | {rule.code: _rule_blocks(rule) for rule in Rule}
+    evidence = {each.code: _evidence_blocks(each) for each in Evidence}
+    return kinds | others | evidence | {rule.code: _rule_blocks(rule) for rule in Rule}
 
 
 def _hint(label: str, known: Collection[str]) -> str:
@@ -50,6 +51,12 @@ def _hint(label: str, known: Collection[str]) -> str:
     if name and similar:
         return f"did you mean {' or '.join(similar)}?"
     return "run 'fencepost explain' to list all labels"
+
+
+def _evidence_blocks(evidence: Evidence) -> Iterator[Block]:
+    yield Heading(evidence.code, level=1)
+    text = f"Evidence of `pytest --fencepost`. A run has shown that {evidence.value}. {_RANKS[Rank.ERROR]}"
+    yield textwrap.fill(text, PROSE_WIDTH, break_on_hyphens=False)
 
 
 def _rule_blocks(rule: Rule) -> Iterator[Block]:
@@ -67,5 +74,6 @@ def _index() -> list[Text]:
         lines.append(Text(f"{group.capitalize()}:"))
         lines += [Text.assemble((name.ljust(width), "bold"), "  ", summary) for name, summary in summaries.items()]
         lines.append(Text())
-    rules = textwrap.wrap(", ".join(rule.code for rule in Rule), PROSE_WIDTH, break_on_hyphens=False)
-    return [*lines, Text("Rules of the plugin:"), *map(Text, rules)]
+    codes = [each.code for each in Evidence] + [rule.code for rule in Rule]
+    rules = textwrap.wrap(", ".join(codes), PROSE_WIDTH, break_on_hyphens=False)
+    return [*lines, Text("Evidence and rules of the plugin:"), *map(Text, rules)]

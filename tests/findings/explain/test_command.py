@@ -12,7 +12,7 @@ from fencepost.cli.options import ExplainOptions
 from fencepost.findings.explain.document import explanation_blocks, markdown
 from fencepost.findings.explain.texts import load_explanation
 from fencepost.findings.kinds import Anomaly, Kind, Symptom
-from fencepost.web.data.rules import Rule
+from fencepost.web.data.rules import Evidence, Rule
 from tests.cli.helpers import COMMAND, environment, fencepost
 
 ESCAPE = "\x1b"
@@ -48,7 +48,7 @@ def test_without_a_label_it_lists_all_labels(tmp_path):
 
 
 def test_it_knows_every_label_as_it_is_printed(capsys):
-    for label in [*Kind, *Symptom, *Anomaly, *(rule.code for rule in Rule)]:
+    for label in [*Kind, *Symptom, *Anomaly, *(each.code for each in [*Evidence, *Rule])]:
         explain.run(ExplainOptions(label=label, storage=None))
         heading = capsys.readouterr().out.splitlines()[0]
         assert label.replace(" ", "-").startswith(heading.removeprefix("# "))

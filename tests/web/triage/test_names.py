@@ -8,7 +8,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Declarations
-from fencepost.web.data.rules import Rank, Rule, markdown_table
+from fencepost.web.data.rules import Rank, Rule, evidence_table, markdown_table
 from fencepost.web.scenarios.rivals.contentions import NO_USER, PRESUMED_PRIVATE
 from tests.web.conftest import PROJECTS
 
@@ -28,22 +28,22 @@ def rules_of(outcome, scenario="double_submit"):
 def test_what_a_view_does_decides_the_rank(project):
     outcome = project("django_refusals").run("-v")
     assert rules_of(outcome) == {
-        "POST /activate": ("accepted-twice", "account"),
+        "POST /activate": ("accepted-twice", "no-evidence"),
         "POST /cool_down": ("accepted-twice", "harm"),
         "POST /count_scan": ("lost-update", "harm"),
-        "POST /discard": ("accepted-twice", "repetition"),
+        "POST /discard": ("accepted-twice", "no-evidence"),
         "POST /record_in_log": ("not-serializable", "log"),
-        "POST /record_in_trail": ("not-serializable", "harm"),
+        "POST /record_in_trail": ("not-serializable", "no-evidence"),
         "POST /reserve": ("accepted-twice", "harm"),
         "POST /scan_json": ("accepted-twice", "harm"),
         "POST /scan_page": ("accepted-twice", "harm"),
         "POST /scan_redirect": ("accepted-twice", "harm"),
-        "POST /set_pin": ("accepted-twice", "repetition"),
+        "POST /set_pin": ("accepted-twice", "no-evidence"),
         "POST /use_visit": ("lost-update", "harm"),
     }
     assert rules_of(outcome, "crash") == {
         "POST /record_in_log": ("leftovers", "log"),
-        "POST /record_in_trail": ("leftovers", "no-lasting-harm"),
+        "POST /record_in_trail": ("leftovers", "no-evidence"),
     }
     assert len(outcome.examined) == 15
     assert list(outcome.report["dismissed"]["repeated-delete"]) == ["DELETE /discard"]
@@ -91,6 +91,7 @@ def test_no_bug_disappears_unannounced_with_other_names(project, name, bugs, nam
 
 
 def test_the_manual_has_the_table_of_the_rules():
+    assert evidence_table() in MANUAL.read_text()
     assert markdown_table() in MANUAL.read_text()
 
 

@@ -1,17 +1,21 @@
 """Only an outcome that does harm fails the run, and it is named after that harm."""
 
+import json
 from collections import Counter
+from urllib.parse import urlencode
 
 import pytest
-from fencepost.web.triage.minor import MinorChanges
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
-from fencepost.findings.kinds import Symptom
+from fencepost.base.errors import ConfigError
 from fencepost.storage.sql.catalog import Column, Table
 from fencepost.web.adapters.frameworks.base import HttpResponse
-from fencepost.web.data.rules import Rule
+from fencepost.web.adapters.frameworks.operations import payload_of
+from fencepost.web.data.options import Declarations
 from fencepost.web.execution.changes import Change, ChangeType, distance
 from fencepost.web.execution.names import is_named_like_log, is_statistic
-from fencepost.web.triage.harm import Harm
+from fencepost.web.triage.values import is_typed
 
 
 def test_harm_is_told_from_noise(project):
@@ -48,24 +52,36 @@ def test_the_rank_follows_the_consequence(project):
     report = project("django_consequences").run().report
     found = {}
     for finding in report["findings"]:
-        found.setdefault(finding["endpoints"][0], set()).add((finding["symptom"], finding["rule"]))
+        assert finding["harmful"] == bool(finding["evidence"])
+        found.setdefault(finding["endpoints"][-1], set()).add((finding["symptom"], finding["evidence"]))
     assert found == {
-        "POST /minor/blank": {("half-done", "blank")},
-        "POST /minor/gap": {("half-done", "gap")},
-        "POST /minor/trail": {("duplicate-rows", "trail"), ("half-done", "trail")},
-        "POST /minor/trail_that_is_read": {("duplicate-rows", "trail"), ("half-done", "trail")},
-        "POST /minor/redirect": {("accepted-twice", "redirect")},
-        "POST /serious/admission": {("accepted-twice", "harm")},
-        "POST /serious/trail_that_is_checked": {("duplicate-rows", "checked-duplicate")},
-        "POST /minor/visit": {("duplicate-rows", "visit")},
-        "POST /serious/count": {("half-done", "harm")},
-        "POST /serious/gain_after_visit": {("accepted-twice", "harm")},
-        "POST /serious/redirect_that_varies": {("lost-update", "harm")},
-        "POST /serious/ignores_loss": {("accepted-twice", "harm")},
-        "POST /serious/ledger": {("duplicate-rows", "checked-duplicate"), ("half-done", "harm")},
-        "POST /serious/number_beside_trail": {("applied-twice", "harm"), ("half-done", "harm")},
-        "POST /serious/text": {("half-done", "harm")},
-        "POST /serious/upsert": {("duplicate-rows", "checked-duplicate")},
+        "POST /minor/trail": {("duplicate-rows", None), ("half-done", None)},
+        "POST /minor/trail_that_is_read": {("duplicate-rows", None), ("half-done", None)},
+        "POST /serious/trail_that_is_checked": {("duplicate-rows", "double-gain")},
+        "POST /serious/parcel": {("duplicate-rows", "double-gain")},
+        "POST /serious/ledger": {("duplicate-rows", "double-gain"), ("half-done", "lost-data")},
+        "POST /minor/redirect": {("accepted-twice", None)},
+        "POST /serious/admission": {("accepted-twice", "double-gain")},
+        "POST /serious/ignores_loss": {("accepted-twice", "double-gain")},
+        "POST /minor/visit": {("duplicate-rows", None)},
+        "POST /serious/upsert": {("duplicate-rows", "double-gain")},
+        "POST /serious/gain_after_visit": {("accepted-twice", "double-gain")},
+        "POST /minor/singleton": {("duplicate-rows", None)},
+        "POST /serious/keyed_row": {("duplicate-rows", "double-gain")},
+        "POST /type_blurb": {("lost-update", None)},
+        "POST /withdraw": {("lost-update", "wrong-value")},
+        "POST /add_royalties": {("lost-update", "wrong-value")},
+        "POST /serious/redirect_that_varies": {("lost-update", "wrong-value")},
+        "POST /serious/number_beside_trail": {("applied-twice", "wrong-value"), ("half-done", "lost-data")},
+        "POST /minor/mail_about_typed_text": {("mail-twice", None), ("effect-lost", None)},
+        "POST /serious/mail_about_stored_text": {("mail-twice", "repeated-effect"), ("effect-lost", None)},
+        "POST /minor/gap": {("half-done", None)},
+        "POST /serious/count": {("half-done", "lost-data")},
+        "POST /minor/blank": {("half-done", None)},
+        "POST /minor/constant_text": {("half-done", None)},
+        "POST /serious/typed_text": {("half-done", "lost-data")},
+        "POST /minor/exception": {("server-error", None)},
+        "POST /serious/exception": {("server-error", "failed-request")},
     }
     errors = {(each["endpoints"][0], each["scenario"]): each for each in report["findings"] if each["harmful"]}
     assert "add a constraint" in errors["POST /serious/upsert", "double_submit"]["help"]
@@ -75,15 +91,51 @@ def test_the_rank_follows_the_consequence(project):
     assert all(finding["regression_test"] for finding in errors.values())
 
 
-def test_an_outcome_that_differs_from_the_other_serial_order_only_in_its_trail_is_a_note():
-    entry = Counter([Change(ChangeType.INSERT, "history", "", "", "", "owner=A")])
-    owner = Counter([Change(ChangeType.UPDATE, "ticket", "id=1", "owner", "NULL", "A")])
+@pytest.mark.slow
+def test_a_symptom_can_be_raised_or_lowered(project):
+    options = ["-o", "fencepost_errors=server-error", "-o", "fencepost_notes=lost-update duplicate-rows"]
+    outcome = project("django_consequences").run(*options, "-k", "minor and exception or parcel")
+    assert [(each["symptom"], each["rule"], each["evidence"]) for each in outcome.report["findings"]] == [
+        ("server-error", "exception", None),
+        ("duplicate-rows", "lowered", "double-gain"),
+    ]
+    assert outcome.exit_status == 1
 
-    def judge_rows(view):
-        return Harm(Symptom.LOST_UPDATE, "ticket", extra=owner) if view(entry) else None
 
-    assert MinorChanges({"history"}, set()).judge(judge_rows).rule is Rule.TRAIL
-    assert MinorChanges(set(), set()).judge(judge_rows).rule is Rule.HARM
+@pytest.mark.parametrize(
+    ("ranks", "message"),
+    [
+        ({"errors": ["lost-updates"]}, "unknown symptom 'lost-updates' in fencepost_errors; choose from"),
+        ({"errors": ["leftovers"], "notes": ["leftovers"]}, "leftovers is in both"),
+    ],
+)
+def test_an_invalid_rank_is_refused(ranks, message):
+    with pytest.raises(ConfigError, match=message):
+        Declarations(**ranks)
+
+
+@settings(derandomize=True, max_examples=100)
+@given(text=st.text(), encode=st.sampled_from([json.dumps, urlencode]))
+def test_any_text_in_a_payload_is_typed(text, encode):
+    typed = payload_of("", "", encode({"title": text}).encode).words
+    assert is_typed("title", text, typed)
+
+
+@pytest.mark.parametrize(
+    ("column", "stored", "expected"),
+    [
+        ("price", "12.50", True),
+        ("count", "100.00", True),
+        ("slug", "dunes-at-dusk", True),
+        ("is_public", "t", True),
+        ("is_paid", "t", False),
+        ("status", "paid", False),
+        ("total", "1250", False),
+    ],
+)
+def test_a_typed_value_may_be_stored_in_another_form(column, stored, expected):
+    body = json.dumps({"price": 12.5, "name": "Dunes at Dusk", "isPublic": True})
+    assert is_typed(column, stored, payload_of("application/json", "count=100", body.encode).words) is expected
 
 
 def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
@@ -94,7 +146,7 @@ def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
 
 def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     (finding,) = project("django_triage").run("test_tab.py::test_printing").report["findings"]
-    assert "an update of club_member is lost" in finding["message"]
+    assert "an update of club_member.balance is lost" in finding["message"]
     assert "reads club_member" in finding["notes"][0]
 
 

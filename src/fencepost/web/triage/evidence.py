@@ -32,7 +32,10 @@ from fencepost.web.triage.harm import Harm, Proof
 def proof_of_race(harm: Harm, race: RequestRun, baseline: Baseline, scenario: Scenario) -> Proof | None:
     """Return the consequence of one symptom of a race, if it has any."""
     if harm.effect is not None:
-        return _repeated_effect(harm, baseline.recording)
+        # Who submits a form twice may get two mails. A unit without any input sends what was stored for others.
+        is_double_click = scenario is Scenario.DOUBLE_SUBMIT and bool(baseline.recording.typed_words)
+        is_expected = harm.symptom is Symptom.MAIL_TWICE and is_double_click
+        return None if is_expected else _repeated_effect(harm, baseline.recording)
     if harm.symptom is Symptom.SERVER_ERROR:
         return Proof(Evidence.FAILED_REQUEST) if _fails_valid_request(race, baseline) else None
     proofs = [Proof(Evidence.DOUBLE_GAIN, row) for row in _gained_rows(harm, race, baseline)]

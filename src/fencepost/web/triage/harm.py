@@ -7,6 +7,7 @@ from typing import NamedTuple, Self
 
 from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
+from fencepost.races.statements import Statement
 from fencepost.web.data.options import Declarations
 from fencepost.web.data.rules import Evidence, Rank, Rule
 from fencepost.web.data.units import Reason
@@ -130,7 +131,24 @@ def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
     # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
     repeats = [reference.results[-1].response for reference in references]
     ends_login = any(response and response.reason is Reason.LOGGED_OUT for response in repeats)
-    return run.outlines[-1] not in usual and (run.results[-1].has_failed or not ends_login)
+    works = ends_login or is_only_redirected_elsewhere(run, len(run.results) - 1, references[0])
+    return run.outlines[-1] not in usual and (run.results[-1].has_failed or not works)
+
+
+def is_only_redirected_elsewhere(run: RequestRun, actor: int, reference: RequestRun) -> bool:
+    """Return whether a request makes the writes of the first one of a correct run, and is redirected like it.
+
+    The target may depend on the data, or have a random key in it.
+    """
+    responses = (run.results[actor].response, reference.results[0].response)
+    ours, usual = (
+        [each.request.stack for each in writes] for writes in (writes_of(run, actor), writes_of(reference, 0))
+    )
+    return all(response and response.is_redirect for response in responses) and ours == usual
+
+
+def writes_of(run: RequestRun, actor: int) -> list[Statement]:
+    return [each for each in run.statements if each.actor == actor and each.has_committed_writes]
 
 
 def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:

@@ -6,7 +6,6 @@ from dataclasses import replace
 
 from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
-from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import Intent, Reason
@@ -21,10 +20,12 @@ from fencepost.web.triage.harm import (
     Judgment,
     as_violation,
     first_written,
+    is_only_redirected_elsewhere,
     lost_effects,
     surplus_effects,
     tables_of,
     worst,
+    writes_of,
 )
 
 
@@ -88,17 +89,13 @@ def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
     if race.logins > baseline.serial[0].logins:
         return False
     for actor, serial in enumerate(reversed(baseline.serial)):  # the order in which that actor comes second
-        refused = {table for each in _writes(serial, actor) for table in each.effects.written_tables}
+        refused = {table for each in writes_of(serial, actor) for table in each.effects.written_tables}
         gains = baseline.alone[actor].data_tables - refused
-        usual = [each for each in _writes(baseline.alone[actor], 0) if each.effects.written_tables & gains]
-        made = [each for each in _writes(race, actor) if each.effects.written_tables & gains]
+        usual = [each for each in writes_of(baseline.alone[actor], 0) if each.effects.written_tables & gains]
+        made = [each for each in writes_of(race, actor) if each.effects.written_tables & gains]
         if len(made) < len(usual) and not any(each.has_changed_rows for each in made):
             return True
     return False
-
-
-def _writes(run: RequestRun, actor: int) -> list[Statement]:
-    return [each for each in run.statements if each.actor == actor and each.has_committed_writes]
 
 
 def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
@@ -161,17 +158,8 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> S
 
 
 def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
-    """Return whether a request of a race has stopped before its work was done.
-
-    A request that makes all of its writes has not failed, even if the data then redirects it to another page.
-    """
-    if baseline.accepted(race)[actor]:
-        return False
-    alone = baseline.alone[actor]
-    response, usual = race.results[actor].response, alone.results[0].response
-    if not (response and response.is_redirect and usual and usual.is_redirect):
-        return True
-    return [each.request.stack for each in _writes(race, actor)] != [each.request.stack for each in _writes(alone, 0)]
+    """Return whether a request of a race has stopped before its work was done."""
+    return not baseline.accepted(race)[actor] and not is_only_redirected_elsewhere(race, actor, baseline.alone[actor])
 
 
 def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:

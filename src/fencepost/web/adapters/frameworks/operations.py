@@ -24,8 +24,8 @@ _JSON_RPC_1_KEYS = frozenset({"method", "params", "id"})
 _NAME = re.compile(r"[\w.:/$-]{1,100}")
 _CODE = re.compile(r"-?\d{1,6}|[A-Za-z_.-]{1,40}")
 """The form of an error code. Anything else may differ from one request to the next."""
-_JSON_ESCAPES = re.compile(r"(\\u[0-9a-fA-F]{4}|\\[nrt])+")
-_TEXT_PART = re.compile(r'; name="?(\w+)"?\r\n(?:[^\r\n]+\r\n)*\r\n(.*?)\r\n--', re.DOTALL)
+_JSON_ESCAPES = re.compile(r"(\\u[0-9a-fA-F]{4}|\\[\\bfnrt])+")
+_TEXT_PART = re.compile(r'; name="?([^";\s]+)"?\r\n(?:[^\r\n]+\r\n)*\r\n(.*?)\r\n--', re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -56,6 +56,8 @@ def payload_of(content_type: str | bytes, query_string: str | bytes, read_body: 
     with contextlib.suppress(Exception):  # a test may send anything, and only the application may object to it
         texts.append(unquote_plus(os.fsdecode(query_string)))
         body = read_body()[:MAX_BODY_BYTES].decode(errors="replace")
+        if os.fsdecode(content_type).lower().startswith("multipart/"):  # without its boundaries and its files
+            body = " ".join(text for part in _TEXT_PART.findall(body) for text in part)
         texts += [body, unquote_plus(body)]
         texts.append(_JSON_ESCAPES.sub(lambda escapes: loads(f'"{escapes[0]}"'), body))
     return Payload(operation_of(content_type, query_string, read_body), words_in(" ".join(texts)))

@@ -34,3 +34,13 @@ class Review(models.Model):
 class Listener(models.Model):
     address = models.TextField()
     at = models.DateTimeField(auto_now=True)
+
+
+class Parcel(models.Model):
+    album = models.ForeignKey(Album, models.CASCADE)
+    at = models.DateTimeField(auto_now_add=True)
+    carrier = models.TextField()
+
+
+class Tag(models.Model):
+    name = models.TextField(unique=True)

@@ -1,11 +1,12 @@
 """Each view under ``minor/`` has a counterpart under ``serious/`` that executes nearly the same statements."""
 
+from django.core.mail import send_mail
 from django.db import transaction
 from django.db.models import F
 from django.http import HttpResponse, HttpResponseRedirect
 from django.urls import path
 
-from studio.models import Advance, Album, Listener, Milestone, Review, Track
+from studio.models import Advance, Album, Listener, Milestone, Parcel, Review, Tag, Track
 
 
 def release(follow_up):
@@ -85,8 +86,74 @@ def minor_blank(request):
     return release(lambda _: Album.objects.update(blurb=""))
 
 
-def serious_text(request):
+def minor_constant_text(request):
     return release(lambda _: Album.objects.update(blurb="out now"))
+
+
+def serious_typed_text(request):
+    return release(lambda _: Album.objects.update(blurb=request.POST["words"]))
+
+
+@transaction.atomic
+def serious_parcel(request):
+    return release(lambda album: Parcel.objects.create(album=album, carrier="post"))
+
+
+def minor_mail_about_typed_text(request):
+    return release(lambda _: send_mail("released", request.POST["words"], None, ["band@example.com"]))
+
+
+def serious_mail_about_stored_text(request):
+    return release(lambda album: send_mail("released", str(album.blurb), None, ["fans@example.com"]))
+
+
+def add_tag(status_if_known):
+    if Tag.objects.filter(name="jazz").exists():
+        return HttpResponse(status=status_if_known)
+    Tag.objects.create(name="jazz")
+    return HttpResponse()
+
+
+def minor_exception(request):
+    return add_tag(status_if_known=409)
+
+
+def serious_exception(request):
+    return add_tag(status_if_known=200)
+
+
+def minor_singleton(request):
+    if not Listener.objects.exists():
+        Listener.objects.create(address="here")
+    return HttpResponse()
+
+
+def serious_keyed_row(request):
+    if not Listener.objects.filter(address="here").exists():
+        Listener.objects.create(address="here")
+    return HttpResponse()
+
+
+def save_all(request):
+    album = Album.objects.get()
+    album.stage = request.POST["stage"]
+    album.save()
+    return HttpResponse()
+
+
+def type_blurb(request):
+    Album.objects.update(blurb=request.POST["words"])
+    return HttpResponse()
+
+
+def withdraw(request):
+    Album.objects.update(blurb="withdrawn")
+    return HttpResponse()
+
+
+def add_royalties(request):
+    Album.objects.update(royalties=F("royalties") + int(request.POST["cents"]))
+    return HttpResponse()
 
 
 def drop_first_track(follow_up):
@@ -141,3 +208,4 @@ VIEWS = {
     if name.startswith(("minor_", "serious_", "correct_"))
 }
 urlpatterns = [path(route, view) for route, view in VIEWS.items()]
+urlpatterns += [path(view.__name__, view) for view in (save_all, type_blurb, withdraw, add_royalties)]
