@@ -6,6 +6,8 @@ import shutil
 import pytest
 
 from fencepost.findings.accepted import read_accepted
+from fencepost.program.call_sites import CallSite
+from fencepost.web.execution import call_sites
 from tests.web.conftest import PROJECTS, Project
 
 ENTRY_AT_OVERRIDE = """\
@@ -27,23 +29,47 @@ def outcome(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def errors(outcome):
-    return {each["endpoints"][0].removeprefix("POST /"): each for each in outcome.report["findings"] if each["harmful"]}
+    findings = [each for each in outcome.report["findings"] if each["harmful"] and each["scenario"] != "pair"]
+    return {each["endpoints"][0].removeprefix("POST /"): each for each in findings}
 
 
 def test_the_place_is_the_function_that_is_responsible_for_both_steps(errors):
-    assert {route: finding["location"]["function"] for route, finding in errors.items()} == {
+    assert {route: finding["key"]["place"].removeprefix("library/views.py::") for route, finding in errors.items()} == {
         "behind_decorator": "behind_decorator",
         "behind_mixin": "BehindMixin.post",
-        "generic": "CreateModelMixin.create",
+        "careless": "careless",
+        "generic": "POST /generic",
+        "generic_subclass": "ShelfView",
         "issues_card": "issues_card",
         "locks_late": "locks_late",
         "locks_nothing": "locks_nothing",
+        "through_fake": "through_fake",
         "through_repository": "through_repository",
         "through_service": "add_fine",
         "through_service_after_check": "add_fine",
         "through_setter": "through_setter",
         "unlocks_early": "unlocks_early",
     }
+
+
+def test_a_pair_is_part_of_the_finding_of_the_side_without_the_lock(outcome, errors):
+    causes = {each["cause"] for each in outcome.report["findings"] if "POST /careful" in each["endpoints"]}
+    assert causes == {errors["careless"]["cause"]}
+
+
+@pytest.mark.parametrize(
+    ("outermost_first", "kept"),
+    [
+        (["shop/views.py", "tests/fakes.py", "conftest.py"], 1),
+        (["test_app.py", "test_app.py", "shop/models.py", "test_app.py"], 3),
+        (["/venv/site-packages/library/views.py", "/venv/site-packages/rest_framework/mixins.py"], 1),
+    ],
+    ids=["fakes", "a view in a test file", "an installed project"],
+)
+def test_only_lines_of_the_application_can_be_the_place(outermost_first, kept, monkeypatch):
+    monkeypatch.setattr(call_sites, "PROJECT_DIRECTORY", str(PROJECTS / "django_places"))
+    stack = tuple(CallSite(path, 1, "function") for path in reversed(outermost_first))
+    assert call_sites.application_sites(stack) == stack[-kept:]
 
 
 def test_only_the_endpoints_that_share_a_bug_share_a_finding(errors):

@@ -37,7 +37,7 @@ def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int
         scenario=Scenario.DOUBLE_SUBMIT,
         subject="product",
         affects=frozenset({"product.stock"}),
-        rule=Rule.HARM if symptom.is_harmful else Rule.NO_LASTING_HARM,
+        rule=Rule.HARM if symptom.is_harmful else Rule.NO_EVIDENCE,
         endpoints=[f"POST /{name}"],
         test=TEST,
         diagnostic=diagnostic,

@@ -97,7 +97,7 @@ def test_a_finding_without_a_location_has_its_endpoint_as_its_place():
     ("accepted", "new"),
     [
         (race(), race(symptom=Symptom.ACCEPTED_TWICE)),
-        (race(symptom=Symptom.ACCEPTED_TWICE, rule=Rule.REPETITION), race()),
+        (race(symptom=Symptom.ACCEPTED_TWICE, rule=Rule.NO_EVIDENCE), race()),
         (race(), race(subject="voucher")),
         (race(), race("sell")),
         (race(), race(affects=frozenset({"product.price"}))),
@@ -151,7 +151,7 @@ def test_an_old_entry_of_a_pair_is_stale_only_in_a_full_run():
 
 def through_helper(name):
     """Return a finding that release 0.6 has placed in ``save``."""
-    return race(name, former=FormerIdentity(Location("shop/views.py", 3, "save"), "product"))
+    return race(name, former=[FormerIdentity(Location("shop/views.py", 3, "save"), "product")])
 
 
 def test_an_entry_at_a_former_place_accepts_what_it_did_until_it_is_split():
@@ -186,6 +186,39 @@ def test_an_entry_hides_no_other_function_unless_its_own_finding_has_moved(findi
     entries = of_release_0_6(race("save", endpoints=["POST /buy"]))
     report = report_of(results_of(*findings, through_helper("sell")), entries)
     assert [cause.endpoints for cause in report.failing] == [["POST /sell"]]
+
+
+@pytest.mark.parametrize(
+    "now",
+    [
+        race(rule=Rule.NO_EVIDENCE),
+        race(subject="voucher"),
+        race("pay", endpoints=["POST /pay", "POST /buy"]),
+        race("pay", endpoints=["POST /buy"], rule=Rule.NO_EVIDENCE),
+    ],
+    ids=["a note", "another subject", "another place", "a note at another place"],
+)
+def test_an_old_entry_follows_its_finding(now):
+    with_reason(race(), affects=())
+    report = report_of(results_of(now), read_accepted(FILE), strict=True)
+    assert (report.failing, report.acceptance.stale_entries()) == ([], [])
+    accept(results_of(now))
+    assert [(each.key, each.reason) for each in read_accepted(FILE)] == [(key_of(now, Path.cwd()), "only a statistic")]
+
+
+@pytest.mark.parametrize(
+    "findings",
+    [
+        [race(subject="voucher"), race()],
+        [race("pay", subject="voucher", endpoints=["POST /buy"])],
+        [race("pay")],
+        [crash("buy")],
+    ],
+    ids=["still in place", "another place and subject", "another endpoint", "another hazard"],
+)
+def test_an_old_entry_follows_no_other_finding(findings):
+    report = report_of(results_of(*findings), of_release_0_6(race()))
+    assert [cause.worst for cause in report.failing] == findings[:1]
 
 
 def test_the_reason_follows_a_renamed_function():
@@ -245,7 +278,7 @@ def test_an_accepted_note_stays_without_strict():
 @pytest.mark.parametrize("symptom", [Symptom.SERVER_ERROR, Symptom.LEFTOVERS])
 def test_an_exception_stays_accepted_if_it_was_as_a_note(symptom):
     with_reason(race(symptom=symptom), affects=())
-    exception = race(symptom=Symptom.SERVER_ERROR, rule=Rule.EXCEPTION)
+    exception = race(symptom=Symptom.SERVER_ERROR, rule=Rule.EXCEPTION, is_exception=True)
     assert report_of(results_of(exception), entries=read_accepted(FILE)).status.exit_status == 0
 
 

@@ -61,7 +61,7 @@ def test_races_come_before_crashes_and_notes_last_in_whichever_order_they_were_f
         race("a", Symptom.ACCEPTED_TWICE, line=1),
         race("b", Symptom.NOT_SERIALIZABLE, line=2),
         crash("b", Symptom.BROKEN, line=2),
-        race("c", Symptom.ACCEPTED_TWICE, line=3, rule=Rule.REPETITION),
+        race("c", Symptom.ACCEPTED_TWICE, line=3, rule=Rule.NO_EVIDENCE),
     ]
     for findings in permutations(expected):
         assert [cause.worst for cause in find_causes(findings)] == expected

@@ -27,10 +27,9 @@ class Scenario(Enum):
 
 @dataclass(frozen=True)
 class FormerIdentity:
-    """The place and the subject that release 0.6 gave to a finding. The entries that it has accepted still apply."""
+    """A place and a subject that an earlier release gave to a finding. The entries that it wrote still apply."""
 
     location: Location | None
-    """The request's first write of the subject."""
     subject: str
 
 
@@ -57,7 +56,7 @@ class Finding:
     diagnostic: Diagnostic
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     schedule: Schedule
-    former: FormerIdentity | None = None
+    former: Sequence[FormerIdentity] = ()
     contention: str = ""
     """How the rows of the test were changed to make the requests compete: ``two users with t.stock set to 1``."""
     regression_test: str = ""

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from fencepost.program.call_sites import CallStack
 
@@ -73,6 +73,13 @@ class Reason(Enum):
     """Its queue is going to run it again."""
 
 
+class ViewClass(NamedTuple):
+    """The file and the qualified name of a class-based view."""
+
+    path: str
+    name: str
+
+
 @dataclass(frozen=True)
 class Outcome:
     """How one execution of a unit has ended, and what its caller has got."""
@@ -94,6 +101,8 @@ class Outcome:
     error: str = ""
     """The exception that the application did not handle, if any."""
     error_stack: CallStack = ()
+    view: ViewClass | None = None
+    """The class that has answered. No stack shows it if it has inherited all of its methods."""
 
     @property
     def outline(self) -> str:

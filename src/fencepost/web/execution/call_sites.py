@@ -2,13 +2,45 @@
 
 import ast
 import functools
+import glob
 import linecache
+import re
 from collections.abc import Iterator
 
+from fencepost.findings.paths import short_path
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
+from fencepost.web.data.project import PROJECT_DIRECTORY
+from fencepost.web.data.units import ViewClass
 
 _MODEL_METHODS = ("save", "delete")
 """The methods through which Django writes each instance."""
+_TEST_FILE = re.compile(r"(^|/)(tests?/|(conftest|tests|test_\w*|\w*_test)\.py$)")
+
+
+def application_sites(stack: CallStack) -> CallStack:
+    """Leave out the libraries, and the code of the tests that the application calls, such as a fake.
+
+    A request that begins in a test file has its view there, so that part of the stack stays.
+    """
+    sites = []
+    has_left_tests = False
+    for site in reversed(stack):
+        is_of_tests = bool(_TEST_FILE.search(short_path(site.path)))
+        if is_in_library(site) or (is_of_tests and has_left_tests):
+            continue
+        sites.append(site)
+        has_left_tests = has_left_tests or not (is_of_tests or hands_on(site))
+    return tuple(reversed(sites))
+
+
+@functools.cache
+def definition_of(view: ViewClass) -> CallSite | None:
+    """Return the ``class`` statement of a view, if the project has one."""
+    for node in ast.walk(_parse(view.path)):
+        if isinstance(node, ast.ClassDef) and node.name == view.name.rpartition(".")[2]:
+            site = CallSite(view.path, node.lineno, view.name)
+            return None if is_in_library(site) else site
+    return None
 
 
 def without_overrides(stack: CallStack) -> CallStack:
@@ -20,7 +52,14 @@ def without_overrides(stack: CallStack) -> CallStack:
 
 
 def is_in_library(site: CallSite) -> bool:
-    return INSTALLED_PACKAGES in site.path
+    return INSTALLED_PACKAGES in site.path and not _has_source_in_project(site.path)
+
+
+@functools.cache
+def _has_source_in_project(installed_file: str) -> bool:
+    """Return whether an installed file is the project's own, as under tox. Its source may be in ``src`` or the like."""
+    name = glob.escape(short_path(installed_file))
+    return any(glob.glob(pattern, root_dir=PROJECT_DIRECTORY) for pattern in (name, f"*/{name}"))
 
 
 def hands_on(site: CallSite) -> bool:
@@ -57,11 +96,14 @@ def names_called(site: CallSite) -> set[str]:
 @functools.lru_cache(maxsize=1024)
 def _calls_at(site: CallSite) -> tuple[tuple[ast.Call, frozenset[str]], ...]:
     """Return the calls on a line, each with the parameters of the functions around it."""
+    return tuple(_calls_within(_parse(site.path), site.line, frozenset()))
+
+
+def _parse(path: str) -> ast.Module:
     try:
-        module = ast.parse("".join(linecache.getlines(site.path)))
+        return ast.parse("".join(linecache.getlines(path)))
     except (SyntaxError, ValueError):  # the lines of a template have the path of its file
-        return ()
-    return tuple(_calls_within(module, site.line, frozenset()))
+        return ast.parse("")
 
 
 def _calls_within(node: ast.AST, line: int, parameters: frozenset[str]) -> Iterator[tuple[ast.Call, frozenset[str]]]:

@@ -10,7 +10,7 @@ from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.places import ReadWindow, Step
+from fencepost.web.explanation.places import ReadWindow, Step, is_held, is_lock
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import Failure, FailureCause
@@ -98,31 +98,22 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
 def _advice_on_locks(window: ReadWindow) -> str:
     """Say why the locks that the request takes up to its write do not protect the read, if it takes any."""
     read, act = window.read, window.act
-    locks = [each for each in window.alone.statements if each.began < act.index and _is_lock(each)]
+    locks = [each for each in window.alone.statements if each.began < act.index and is_lock(each)]
     on_same_tables = [each for each in locks if each.effects.advisory_locks or _locked(each) & read.effects.tables]
-    earlier = [each for each in locks if each.began <= read.began and _is_held(each, read.began)]
+    earlier = [each for each in locks if each.began <= read.began and is_held(each, read.began)]
     if any(each.began > read.began for each in on_same_tables) and read not in locks:
         return _TOO_LATE
     if not earlier:
         return _RELEASED if on_same_tables else ""
-    if not any(_is_held(each, act.index) for each in earlier):
+    if not window.held_locks:
         return _RELEASED
     if read in locks and act.statement and act.statement.effects.inserts:
         return _LOCKS_NOTHING
     return _STALE_DESPITE_LOCK
 
 
-def _is_lock(statement: Statement) -> bool:
-    effects = statement.effects
-    return not effects.writes and bool(effects.locks or effects.advisory_locks)
-
-
 def _locked(statement: Statement) -> set[str]:
     return {region.name for region in statement.effects.locks}
-
-
-def _is_held(lock: Statement, time: int) -> bool:
-    return lock.effects.keeps_advisory_locks or lock.committed >= time
 
 
 def _only_writes_back(harm: Harm, window: ReadWindow) -> bool:

@@ -1,15 +1,15 @@
 """Finds the function that is responsible for two steps of a request, from their call stacks.
 
-That is the innermost function of the project which is on both stacks. There are three exceptions:
+That is the innermost function of the project which is on both stacks. There are two exceptions:
 
 - It only reads, and then *hands on* the request, as a decorator does that loads a row. Many views share it, so the
   function that it calls is responsible.
 - No function of the project joins the steps, because a library calls the one and then the other: a dependency and a
   view, or two hooks of a generic view. Then the outermost function that leads to the second step is responsible, or
   else the one that leads to the first.
-- The project has no part in either step. Then the same rules apply to the functions of the libraries.
 
 An override of ``Model.save`` is on the stack of each write, so it is responsible only if it makes both steps itself.
+A library or a fake of a test is never responsible.
 """
 
 from collections.abc import Sequence
@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.web.execution.call_sites import (
+    application_sites,
     hands_on,
     is_in_library,
     is_model_override,
@@ -38,20 +39,7 @@ class Lines(NamedTuple):
 
 def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: bool) -> Lines | None:
     """Return the lines that lead to two steps, or None if the stacks have none that is specific to them."""
-    for in_libraries in (False, True):
-        ours, theirs = (_outermost_first(stack, in_libraries=in_libraries) for stack in (first, second))
-        if lines := _choose(ours, theirs, second, first_is_read=first_is_read):
-            return lines
-    return None
-
-
-def _outermost_first(stack: CallStack, *, in_libraries: bool) -> list[CallSite]:
-    return [site for site in reversed(stack) if is_in_library(site) == in_libraries]
-
-
-def _choose(
-    ours: Sequence[CallSite], theirs: Sequence[CallSite], second: CallStack, *, first_is_read: bool
-) -> Lines | None:
+    ours, theirs = (application_sites(stack)[::-1] for stack in (first, second))
     depth = _count_common_frames(ours, theirs)
     specific = without_overrides(second)
     to_first = _first_at_work([site for site in ours[depth:] if not is_model_override(site)])
@@ -66,7 +54,7 @@ def _choose(
     if one == other and name_of(to_second) not in names_called(other):
         return Lines(to_first or one, to_second, to_second)
     callee = second[second.index(other) - 1]
-    if first_is_read and hands_on(other) and is_in_library(callee) == is_in_library(other):
+    if first_is_read and hands_on(other) and not is_in_library(callee):
         return Lines(one, to_second, to_second)
     return Lines(one, other, other)
 

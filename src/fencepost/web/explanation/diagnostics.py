@@ -6,7 +6,6 @@ from dataclasses import replace
 from fencepost.base.text import counted, one_line
 from fencepost.findings.diagnostics import Diagnostic, Difference
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
-from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.secrets import Secrets
@@ -34,7 +33,7 @@ from fencepost.web.explanation.places import (
     Place,
     ReadWindow,
     find_window,
-    first_write,
+    former_places,
     place_of_crash,
     place_of_deadlock,
     place_of_early_start,
@@ -92,7 +91,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     failure = failure_of(run) if harm.is_exception else None
     lock_orders = failure.lock_orders if failure else ()
     window = None if lock_orders else find_window(race, scenario, parts)
-    place = place_of_deadlock(lock_orders) if lock_orders else place_of_race(race, window)
+    place = place_of_deadlock(lock_orders, race.baseline.alone) if lock_orders else place_of_race(race, window)
     conclusion = conclude_race(run, race.baseline.serial, harm, window)
     kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
@@ -119,7 +118,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
         help=advice,
     )
     finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
-    return replace(finding, former=_former_identity(harm, [*race.baseline.alone, run, *race.baseline.serial]))
+    return replace(finding, former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]))
 
 
 def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
@@ -141,7 +140,7 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
         help=advice_for_crash(crash, kind, steps, recording.orm),
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
-    return replace(finding, former=_former_identity(harm, [crash.once, run]))
+    return replace(finding, former=_former_identities(harm, [crash.once, run]))
 
 
 def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedUnit) -> Finding:
@@ -204,15 +203,15 @@ def _notes_on_invariant(complaint: str | None) -> list[str]:
     return [f"the invariant {complaint}"] if complaint else []
 
 
-def _former_identity(harm: Harm, runs: Sequence[RequestRun]) -> FormerIdentity:
+def _former_identities(harm: Harm, runs: Sequence[RequestRun]) -> list[FormerIdentity]:
     subject = harm.former_subject or harm.subject
-    return FormerIdentity(first_write(replace(harm, subject=subject), runs), subject)
+    return [FormerIdentity(location, subject) for location in former_places(replace(harm, subject=subject), runs)]
 
 
 def _notes_on_place(place: Place) -> list[str]:
-    if place.location is None or INSTALLED_PACKAGES not in place.location.path:
+    if place.location is not None:
         return []
-    return ["this code is in a library; override it, or wrap it, in the view of the endpoint"]
+    return ["only code of libraries takes part in this; override it, or wrap it, for this endpoint"]
 
 
 def _finding(

@@ -10,6 +10,9 @@ Those runs do not show which read the write rests on. A view may read a balance 
 reads the row again. Or it may only check a permission, and call a service that does the rest. The statements are the
 same, but only the first view loses an update if the other request runs between the two reads. So the *stale read* is
 the earliest one after which the other request must run for the harm to show, and a few more runs find it.
+
+Of two different requests, each may have such a read, since a lock does not keep out a request that never asks for it.
+The one to fix is the one without the lock.
 """
 
 from bisect import bisect_left
@@ -25,7 +28,7 @@ from fencepost.races.timelines import Timeline
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.execution.actors import CACHED_FOR_GOOD, ActorPart
-from fencepost.web.execution.call_sites import is_in_library, without_overrides
+from fencepost.web.execution.call_sites import application_sites, definition_of, is_in_library, without_overrides
 from fencepost.web.execution.testbed import RequestRun, queried_by
 from fencepost.web.explanation.blame import Lines, responsible_lines
 from fencepost.web.replay.messages import EffectKind
@@ -45,7 +48,7 @@ class Place:
     """Where a finding is to be fixed, and the lines to show."""
 
     location: Location | None
-    """A line in the function to fix. None if only the framework has a part in it."""
+    """A line in the function to fix, or else the class of a generic view. None if the project has neither."""
     excerpts: tuple[Excerpt, ...] = ()
 
 
@@ -72,6 +75,21 @@ class ReadWindow:
     act: Step
     place: Place
 
+    @property
+    def held_locks(self) -> list[Statement]:
+        """The statements whose locks the request holds from the read to the act."""
+        earlier = [each for each in self.alone.statements if each.began <= self.read.began]
+        return [each for each in earlier if is_lock(each) and is_held(each, self.act.index)]
+
+
+def is_lock(statement: Statement) -> bool:
+    effects = statement.effects
+    return not effects.writes and bool(effects.locks or effects.advisory_locks)
+
+
+def is_held(lock: Statement, time: int) -> bool:
+    return lock.effects.keeps_advisory_locks or lock.committed >= time
+
 
 def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> ReadWindow | None:
     """Return the window that begins with the stale read, or None if no read of a table precedes the harm."""
@@ -89,14 +107,23 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
             return False  # that is the update of another column
         return race.harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
 
+    stale: list[ReadWindow] = []
     if len({window.place for window in windows}) > 1:
         with testbed.surviving_obstacle(parts):
             for stretch in stretches:
                 if does_harm(stretch[-1]):
-                    return stretch[bisect_left(stretch, x=True, hi=len(stretch) - 1, key=does_harm)]
-    # The harm takes more than one preemption, or there is nothing to choose.
+                    stale.append(stretch[bisect_left(stretch, x=True, hi=len(stretch) - 1, key=does_harm)])
+                    if not stale[-1].held_locks:
+                        break
+    # There is none if the harm takes more than one preemption, or if there is nothing to choose.
     of_subject = [window for window in windows if race.harm.subject in window.read.effects.tables]
-    return next(iter(of_subject or windows), None)
+    return min(stale or of_subject or windows, key=_protection, default=None)
+
+
+def _protection(window: ReadWindow) -> tuple[bool, bool]:
+    """Return a sort key that puts a window without a lock first, and one that locks the rows that it reads last."""
+    locks = window.held_locks
+    return bool(locks), window.read in locks
 
 
 def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
@@ -105,7 +132,7 @@ def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
     return _place_of_one_step(race.harm, [*race.baseline.alone, *race.baseline.serial, race.run])
 
 
-def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
+def place_of_deadlock(orders: Sequence[LockOrder], alone: Sequence[RequestRun]) -> Place:
     """Return the place of a deadlock.
 
     Either side may be the one to change, so show both. The first in the code is the place, whoever has failed.
@@ -113,7 +140,7 @@ def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
     places = []
     for held, wanted in orders:
         lines = responsible_lines(held.request.stack, wanted.request.stack, first_is_read=False)
-        places.append(_place(lines, (f"locks {locked_by(held)}", f"waits for {locked_by(wanted)}")))
+        places.append(_place(lines, (f"locks {locked_by(held)}", f"waits for {locked_by(wanted)}"), alone[held.actor]))
     located = {(place.location.path, place.location.line): place for place in places if place.location}
     if not located:
         return Place(None)
@@ -124,7 +151,7 @@ def place_of_deadlock(orders: Sequence[LockOrder]) -> Place:
 def place_of_early_start(task: EarlyTask, once: RequestRun) -> Place:
     write = unseen_writes(task, once)[0]
     labels = (f"writes {min(write.effects.written_tables)}, which is committed later", "enqueues the task")
-    return _place(responsible_lines(write.request.stack, task.stack, first_is_read=False), labels)
+    return _place(responsible_lines(write.request.stack, task.stack, first_is_read=False), labels, once)
 
 
 def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:
@@ -159,22 +186,34 @@ def place_of_crash(crash: HarmfulCrash, steps: tuple[Step, Step] | None) -> Plac
     )
     points_at_first = crash.harm.symptom not in (Symptom.HALF_DONE, Symptom.EFFECT_LOST)
     lines = responsible_lines(surviving.stack, lost.stack, first_is_read=False)
-    return _place(lines, labels, points_at_first=points_at_first)
+    return _place(lines, labels, crash.once, points_at_first=points_at_first)
 
 
-def first_write(harm: Harm, runs: Sequence[RequestRun]) -> Location | None:
-    """Return the line that first writes the subject, or makes the effect. Release 0.6 took that for the place."""
+def former_places(harm: Harm, runs: Sequence[RequestRun]) -> list[Location | None]:
+    """Return the places in shared code that earlier releases may have given to a finding.
+
+    Release 0.6 took the line that first writes the subject, or makes the effect. If only libraries lead to that line,
+    release 0.7 took one of their functions.
+    """
     for run in runs:
         if stack := _first_stack(harm, run):
-            return Timeline(run.observation).locate(stack)
-    return None
+            callers = () if application_sites(without_overrides(stack)) else stack
+            return [Timeline(run.observation).locate(stack), *map(location_of, callers)]
+    return [None]
 
 
 def _place_of_one_step(harm: Harm, runs: Sequence[RequestRun]) -> Place:
     for run in runs:
         if stack := _first_stack(harm, run):
-            return Place(Timeline(run.observation).locate(without_overrides(stack)))
+            return Place(Timeline(run.observation).locate(application_sites(without_overrides(stack))) or _view_of(run))
     return Place(None)
+
+
+def _view_of(run: RequestRun) -> Location | None:
+    """Return the project's class that has served the first request of a run."""
+    response = run.results[0].response
+    site = definition_of(response.view) if response and response.view else None
+    return location_of(site) if site else None
 
 
 def _first_stack(harm: Harm, run: RequestRun) -> CallStack:
@@ -252,7 +291,7 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
         act = later[0]
         labels = (f"reads {_main_table(tables, harm)}", _describe_step(act, harm))
         lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
-        yield ReadWindow(actor, alone, read, act, _place(lines, labels))
+        yield ReadWindow(actor, alone, read, act, _place(lines, labels, alone))
 
 
 def _describe_step(step: Step, harm: Harm) -> str:
@@ -265,9 +304,10 @@ def _main_table(tables: Collection[str], harm: Harm) -> str:
     return harm.subject if harm.subject in tables else min(tables)
 
 
-def _place(lines: Lines | None, labels: tuple[str, str], *, points_at_first: bool = False) -> Place:
+def _place(lines: Lines | None, labels: tuple[str, str], alone: RequestRun, *, points_at_first: bool = False) -> Place:
     if lines is None:
-        return Place(None)
+        view = _view_of(alone)
+        return Place(view, (Excerpt(view, f"inherits code that {', then '.join(labels)}"),) if view else ())
     locations = [site and location_of(site) for site in (lines.first, lines.second)]
     location = location_of(lines.responsible)
     if locations[0] == locations[1]:

@@ -1,12 +1,14 @@
 """Compares the findings of a run with the accepted ones.
 
-An entry of release 0.6 has the function that first writes the subject as its place, which is often a shared helper. It
-names the endpoints of only one of the findings that it has accepted there. So it must go on accepting all findings with
-that *former key*, or an upgrade would fail the run. It stops doing so once its own endpoints no longer show such a
-finding, and ``--fencepost-accept`` replaces it with one entry for each function.
+An entry of release 0.6 or 0.7, which has no ``affects``, may have a key that its findings no longer have. It must go on
+accepting them, or an upgrade would fail the run. So it also applies to the keys to which it has *moved*:
 
-Entries of releases 0.6 and 0.7 have no ``affects``, and do not name all tests whose findings they accept. So only a
-full run replaces them with narrower ones.
+- If nothing is left at its own key: those at its endpoints that share its place or its subject.
+- If its place is a shared helper or a library: all that had this *former key*, since it names the endpoints of only one
+  of them. That ends once its own endpoints no longer show such a finding.
+
+``--fencepost-accept`` replaces it with one entry for each key. That takes a full run, since it does not name all tests
+whose findings it accepts.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -29,8 +31,7 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import NotExamined, Tolerance
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult
-from fencepost.web.data.rules import Rule
-from fencepost.web.reporting.causes import find_causes, former_key_of, key_of, names_of
+from fencepost.web.reporting.causes import by_key, former_keys_of, importance, key_of, names_of
 from fencepost.web.reporting.reach import Reach
 
 
@@ -48,21 +49,18 @@ class Acceptance:
         self._results = reach.results
         self._scope = reach.scope
         self._is_sqlite_only = is_sqlite_only
-        self._found: dict[Key, list[Finding]] = {}
-        """The findings by their key, the worst first."""
-        for cause in find_causes(self._results.findings):
-            self._found.setdefault(key_of(cause.worst, self._scope.root), []).extend(cause.findings)
-        self._by_former_key: dict[Key, AcceptedFinding] = {
-            entry.key: entry
+        self._found = by_key(sorted(self._results.findings, key=importance), self._scope.root)
+        self._moves = {
+            entry: self._new_keys_of(entry)
             for entry in self._entries.values()
-            if isinstance(entry, AcceptedFinding) and self._may_have_former_key(entry)
+            if isinstance(entry, AcceptedFinding) and not entry.affects
         }
 
     def entry_at(self, finding: Finding) -> AcceptedFinding | None:
-        """Return the entry with the key of this finding, even if it accepts only a milder symptom."""
-        own = self._entries.get(key_of(finding, self._scope.root))
-        former = self._by_former_key.get(former_key_of(finding, self._scope.root))
-        entries = [entry for entry in (own, former) if isinstance(entry, AcceptedFinding)]
+        """Return the entry for the key of this finding, even if it accepts only a milder symptom."""
+        key = key_of(finding, self._scope.root)
+        moved = [entry for entry, keys in self._moves.items() if key in keys]
+        entries = [entry for entry in (self._entries.get(key), *moved) if isinstance(entry, AcceptedFinding)]
         return min(entries, key=lambda entry: not _covers(entry, finding), default=None)
 
     def accepts(self, finding: Finding) -> bool:
@@ -75,7 +73,7 @@ class Acceptance:
         return _newly_affected(entry, finding) if entry else []
 
     def is_accepted_for_another(self, finding: Finding) -> bool:
-        """Return whether only an entry of release 0.6 for another endpoint accepts a finding, which may be new."""
+        """Return whether only an old entry for another endpoint accepts a finding, which may be new."""
         entry = self.entry_at(finding)
         if entry is None or entry.key == key_of(finding, self._scope.root):
             return False
@@ -99,13 +97,13 @@ class Acceptance:
         """Return the entries that accept everything in this run, and keep whatever it has not examined."""
         stale = self.stale_entries()
         entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
-        for key, entry in self._by_former_key.items():
-            if key not in self._found and self._own_findings(entry) and self._reach.is_full:
-                entries.pop(key, None)
+        for entry, keys in self._moves.items():
+            if self._reach.is_full and self._at_endpoints_of(entry, keys) and not self._is_in_place(entry):
+                entries.pop(entry.key, None)
         for key, findings in self._found.items():
             earlier = self.entry_at(findings[0])
-            is_moving_note = earlier is not None and earlier.is_note and earlier.key != key
-            if findings[0].is_harmful or with_notes or is_moving_note:
+            is_moving = earlier is not None and earlier.key != key and _may_stand_for(earlier, findings[0])
+            if findings[0].is_harmful or with_notes or is_moving:
                 old = entries.get(key)
                 new = self._entry_for(findings, stale)
                 entries[key] = self._revised(old, new) if isinstance(old, AcceptedFinding) else new
@@ -132,32 +130,29 @@ class Acceptance:
         """
         return obstacle.tolerance is not Tolerance.NEVER and self._results.has_examined
 
-    def _may_have_former_key(self, entry: AcceptedFinding) -> bool:
-        """Return whether release 0.6 may have written an entry.
+    def _new_keys_of(self, entry: AcceptedFinding) -> set[Key]:
+        """Return the keys to which an entry of release 0.6 or 0.7 has moved."""
+        root = self._scope.root
+        sharing = {key_of(each, root) for each in self._results.findings if entry.key in former_keys_of(each, root)}
+        sharing.discard(entry.key)
+        is_unknown = entry.key not in self._found and not self._reach.has_examined(entry.sighting)
+        keys = sharing if is_unknown or self._at_endpoints_of(entry, sharing) else set()
+        if not self._is_in_place(entry):
+            keys |= self._at_endpoints_of(entry, [key for key in self._found if _is_near(key, entry.key)])
+        return keys
 
-        An entry of release 0.6 looks like one of 0.7, but the findings at its endpoints tell them apart.
-        """
-        if entry.affects:
-            return False
-        if findings := self._own_findings(entry):
-            return any(key_of(finding, self._scope.root) != entry.key for finding in findings)
-        return entry.key not in self._found and not self._reach.has_examined(entry.sighting)
+    def _at_endpoints_of(self, entry: AcceptedFinding, keys: Iterable[Key]) -> set[Key]:
+        return {key for key in keys if any(_names_endpoint_of(entry, each) for each in self._found[key])}
 
-    def _own_findings(self, entry: AcceptedFinding) -> list[Finding]:
-        """Return the findings for which release 0.6 would have written this entry."""
-        return [
-            finding
-            for finding in self._results.findings
-            if former_key_of(finding, self._scope.root) == entry.key and _names_endpoint_of(entry, finding)
-        ]
+    def _is_in_place(self, entry: AcceptedFinding) -> bool:
+        return any(_may_stand_for(entry, finding) for finding in self._found.get(entry.key, ()))
 
     def _is_stale(self, entry: PluginEntry) -> bool:
         if isinstance(entry, AcceptedEndpoint):
             return self._reach.has_examined(entry.sighting)
-        for key, (worst, *_) in self._found.items():
-            if (key == entry.key or self.entry_at(worst) == entry) and (worst.is_harmful or entry.is_note):
-                return False
-        return self._has_looked_for(entry)
+        moved = [finding for key in self._moves.get(entry, ()) for finding in self._found[key]]
+        is_needed = any(self.entry_at(finding) == entry and _may_stand_for(entry, finding) for finding in moved)
+        return not (is_needed or self._is_in_place(entry)) and self._has_looked_for(entry)
 
     def _has_looked_for(self, entry: AcceptedFinding) -> bool:
         if entry.sighting.is_pair and not entry.affects and not self._reach.is_full:
@@ -187,7 +182,7 @@ class Acceptance:
         peers = [each for each in findings if each.is_harmful == finding.is_harmful]
         entry = AcceptedFinding(
             key=key_of(finding, self._scope.root),
-            symptom=finding.symptom,
+            symptom=min((each.symptom for each in peers), key=lambda symptom: symptom.rank),
             is_note=not finding.is_harmful,
             affects=tuple(sorted({name for each in peers for name in each.affects})),
             sighting=self._reach.sighting_of(peers),
@@ -221,11 +216,20 @@ def _newly_affected(entry: AcceptedFinding, finding: Finding) -> list[str]:
 def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
     if _newly_affected(entry, finding):
         return False
-    if not entry.affects and finding.rule is Rule.CHECKED_DUPLICATE and entry.symptom is finding.symptom:
-        return True  # release 0.6 has accepted the same outcome as a note
-    if not entry.affects and finding.is_exception and entry.symptom in (Symptom.SERVER_ERROR, Symptom.LEFTOVERS):
+    if not entry.affects and entry.symptom is finding.symptom:
+        return True  # an earlier release may have accepted the same outcome as a note
+    if not entry.affects and finding.is_exception and entry.symptom is Symptom.LEFTOVERS:
         return True  # likewise
     return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
+
+
+def _may_stand_for(entry: AcceptedFinding, finding: Finding) -> bool:
+    """Return whether a finding may be the accepted one, perhaps as a note now, and not just what its fix has left."""
+    return finding.is_harmful or finding.is_listed or entry.is_note or finding.symptom is entry.symptom
+
+
+def _is_near(one: Key, other: Key) -> bool:
+    return one.hazard == other.hazard and (one.place == other.place or one.subject == other.subject)
 
 
 def _names_endpoint_of(entry: AcceptedFinding, finding: Finding) -> bool:

@@ -58,7 +58,7 @@ class Group:
 def find_causes(findings: Iterable[Finding]) -> list[Cause]:
     """Return the causes, the most important one first. The order in which they were found does not matter."""
     members: dict[Hashable, list[Finding]] = {}
-    for finding in sorted(findings, key=_importance):
+    for finding in sorted(findings, key=importance):
         members.setdefault(_cause_of(finding), []).append(finding)
     return [Cause(each) for each in members.values()]
 
@@ -92,7 +92,7 @@ def _function_of(finding: Finding) -> Hashable:
     return (location.path, location.function) if location else finding.endpoints[0]
 
 
-def _importance(finding: Finding) -> tuple[int | str, ...]:
+def importance(finding: Finding) -> tuple[int | str, ...]:
     """Return the sort key of a finding.
 
     Damaged data goes first. Any user can provoke a race, but a crash must hit a small window by chance.
@@ -120,11 +120,17 @@ def key_of(finding: Finding, root: Path) -> Key:
     return _key(finding, finding.diagnostic.location, finding.endpoints[0], finding.subject, root)
 
 
-def former_key_of(finding: Finding, root: Path) -> Key:
-    """Return the key that release 0.6 gave to a finding. It is the same for all that write through one helper."""
-    if finding.former is None:
-        return key_of(finding, root)
-    return _key(finding, finding.former.location, without_operation(finding.endpoints[0]), finding.former.subject, root)
+def former_keys_of(finding: Finding, root: Path) -> set[Key]:
+    """Return the keys that earlier releases gave to a finding, and to all others that write through the same helper."""
+    endpoint = without_operation(finding.endpoints[0])
+    return {_key(finding, each.location, endpoint, each.subject, root) for each in finding.former}
+
+
+def by_key(findings: Iterable[Finding], root: Path) -> dict[Key, list[Finding]]:
+    members: dict[Key, list[Finding]] = {}
+    for finding in findings:
+        members.setdefault(key_of(finding, root), []).append(finding)
+    return members
 
 
 def hazard_of(scenario: Scenario) -> Hazard:

@@ -1,9 +1,10 @@
 """What the adapters for HTTP have in common. They alone know methods and status codes."""
 
 import re
+import sys
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http import HTTPMethod, HTTPStatus
 from typing import Self
 from urllib.parse import urlsplit
@@ -12,7 +13,7 @@ from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
 from fencepost.web.adapters.frameworks.operations import Operation, Payload, error_codes_in
 from fencepost.web.data.recordings import WITH_ERRORS
-from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind, Words
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind, ViewClass, Words
 
 NO_ROUTE = "(no route)"
 """The route in the name of an endpoint, if the URL matches none."""
@@ -105,6 +106,11 @@ class HttpRequest(ABC):
     @abstractmethod
     def route(self) -> str: ...
 
+    @property
+    def view_class(self) -> type | None:
+        """The class of its view, if there is one, once it has been served."""
+        return None
+
     @abstractmethod
     def respond(self, production: Production) -> HttpResponse:
         """Serve the request in a replay."""
@@ -142,7 +148,10 @@ class HttpRequest(ABC):
         return None if self.status is None else HttpResponse(int(self.status)).outcome()  # it may be an enum
 
     def replay(self, production: Production) -> Outcome:
-        return self.respond(production).outcome(self.operation)
+        outcome = self.respond(production).outcome(self.operation)
+        view = self.view_class
+        path = getattr(sys.modules.get(view.__module__), "__file__", None) if view else None
+        return replace(outcome, view=ViewClass(path, view.__qualname__)) if view and path else outcome
 
     def failure(self, error: BaseException) -> Outcome:
         return server_error(error).outcome()

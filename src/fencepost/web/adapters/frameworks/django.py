@@ -94,6 +94,13 @@ class _Request(HttpRequest):
         match = self.request.resolver_match
         return NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
 
+    @property
+    def view_class(self) -> type | None:
+        view: Any = getattr(self.request.resolver_match, "func", None)
+        if hasattr(view, "model_admin"):
+            return type(view.model_admin)
+        return getattr(view, "view_class", None) or getattr(view, "cls", None)  # a ViewSet has only the latter
+
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
 

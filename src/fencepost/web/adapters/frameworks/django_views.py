@@ -163,6 +163,10 @@ class _Call(HttpRequest):
         action = getattr(self.view, "action_map", {}).get(self.method.lower())  # of a ViewSet of REST framework
         return f"{name}.{action}" if action else name
 
+    @property
+    def view_class(self) -> type | None:
+        return type(self.view)
+
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
 

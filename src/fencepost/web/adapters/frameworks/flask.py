@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import importlib
+import inspect
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
         recorded = current.get()
         if recorded is not None and recorded.rule is None and flask.request.url_rule is not None:
             recorded.rule = flask.request.script_root + flask.request.url_rule.rule
+            recorded.view = app.view_functions.get(flask.request.endpoint)
         return preprocess(app)
 
     @functools.wraps(call)
@@ -69,6 +71,7 @@ class _Request(HttpRequest):
     environ: dict[str, Any]
     payload: Payload
     rule: str | None = None
+    view: object = None
 
     @property
     def method(self) -> str:
@@ -77,6 +80,10 @@ class _Request(HttpRequest):
     @property
     def route(self) -> str:
         return self.rule or NO_ROUTE
+
+    @property
+    def view_class(self) -> type | None:
+        return type(self.view.__self__) if inspect.ismethod(self.view) else getattr(self.view, "view_class", None)
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         context: contextlib.AbstractContextManager[object] = self.app.app_context()

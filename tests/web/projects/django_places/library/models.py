@@ -22,3 +22,7 @@ class Card(Tidy):
 
 class Shelf(Tidy):
     pass
+
+
+class Till(Tidy):
+    cents = models.IntegerField(default=0)

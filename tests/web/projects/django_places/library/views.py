@@ -10,7 +10,7 @@ from rest_framework.generics import CreateAPIView
 from rest_framework.serializers import CharField, ModelSerializer
 from rest_framework.validators import UniqueValidator
 
-from library.models import Card, Reader, Shelf
+from library.models import Card, Reader, Shelf, Till
 
 
 def store(instance, **values):
@@ -109,9 +109,34 @@ class ShelfSerializer(ModelSerializer):
         fields = ("name",)
 
 
+class ShelfView(CreateAPIView):
+    serializer_class = ShelfSerializer
+
+
+def through_fake(request):
+    return ask_accounting()
+
+
+def ask_accounting():
+    raise NotImplementedError("the tests replace this")
+
+
+@transaction.atomic
+def careful(request):
+    """This one is correct, but its lock does not keep out `careless`."""
+    till = Till.objects.select_for_update().get()
+    return store(till, cents=till.cents + 5)
+
+
+def careless(request):
+    till = Till.objects.get()
+    return store(till, cents=till.cents + 7)
+
+
 VIEWS = {
     "behind_mixin": BehindMixin.as_view(),
     "generic": CreateAPIView.as_view(serializer_class=ShelfSerializer),
+    "generic_subclass": ShelfView.as_view(),
     **{
         view.__name__: view
         for view in (
@@ -124,6 +149,9 @@ VIEWS = {
             unlocks_early,
             locks_nothing,
             issues_card,
+            through_fake,
+            careful,
+            careless,
         )
     },
 }
