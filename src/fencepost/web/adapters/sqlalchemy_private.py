@@ -83,6 +83,11 @@ def wrap_delete(wrap: Wrap) -> None:
     _wrap(SQLALCHEMY.module("sqlalchemy.orm").Session, "_delete_impl", wrap)
 
 
+def wrap_autoflush(wrap: Wrap) -> None:
+    """Wrap the method with which a query flushes. The public events do not tell that from any other flush."""
+    _wrap(SQLALCHEMY.module("sqlalchemy.orm").Session, "_autoflush", wrap)
+
+
 def _wrap(owner: type, name: str, wrap: Wrap) -> None:
     patch_permanently(owner, name, wrap(SQLALCHEMY.get(owner, name)))
 

@@ -104,7 +104,7 @@ class SqlAlchemyRedirection:
     def _announce_statement(
         self, connection: Any, _cursor: object, _sql: str, _values: object, context: Any, _is_many: object
     ) -> None:
-        self._announce(connection, self._changes.stack_for(context) or request_stack())
+        self._announce(connection, self._changes.stack_for(context))
 
     def _announce_end(self, connection: Any) -> None:
         """Announce the end of a transaction. A commit in a dependency of a library has no line of its own."""
