@@ -37,14 +37,11 @@ class Call:
 
     intent = Intent.WRITE
     typed_words = Words()
+    is_expected_to_write = True
 
     @property
     def endpoint(self) -> str:
         return f"{self.kind} {self.name}"
-
-    @property
-    def is_expected_to_write(self) -> bool:
-        return self.kind is UnitKind.FUNCTION
 
     def note_return(self) -> None:
         self.outcome = RETURNS
