@@ -67,7 +67,7 @@ _IDEMPOTENCY_KEY = "pass {effect} an idempotency key that is the same in the ret
 _BY_KIND: Mapping[Kind, _Texts] = {
     Kind.LOST_UPDATE: {
         **_STALE_READ,
-        POSTGRESQL: "read the row with {lock}, or update it with {relative_update}",
+        POSTGRESQL: "read the row with {lock}{or_relative_update}",
         None: "make the read and the write one atomic step",
     },
     Kind.CHECK_THEN_ACT: {
@@ -170,6 +170,7 @@ def remedy_for(
     effect: str = "the effect",
     has_transaction: bool = False,
     has_outer_join: bool = False,
+    is_number: bool = True,
 ) -> str:
     """Return the most specific text. There is none for the kinds of whole workers and of contracts."""
     in_a_race = _IN_A_RACE if trigger is Trigger.CONCURRENCY else {}
@@ -177,7 +178,8 @@ def remedy_for(
     terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
     lock = terms.lock_of_one_table if has_outer_join else terms.lock
     terms = replace(terms, lock=lock if has_transaction else lock + terms.around_lock)
+    or_relative_update = f", or update it with {terms.relative_update}" if is_number else ""
     for texts in (_BY_ANOMALY.get((kind, anomaly), {}), in_a_race.get(kind, {}), _BY_KIND.get(kind, {})):
         if text := texts.get(layer) or texts.get(storage) or texts.get(None):
-            return text.format(effect=effect, **asdict(terms))
+            return text.format(effect=effect, or_relative_update=or_relative_update, **asdict(terms))
     return ""

@@ -125,6 +125,18 @@ def test_a_connection_to_a_mail_server_that_is_open_already_is_not_used():
         assert is_untouched(theirs)
 
 
+def test_a_mocked_shared_task_has_its_own_name():
+    def enqueue(link):
+        @importlib.import_module("celery").shared_task
+        def ship(): ...
+
+        with mock.patch.object(ship, "apply_async"):
+            report_effects(link, {})
+            ship.apply_async()
+
+    assert calls(in_replay(enqueue)) == [(TASK, "ship.apply_async()", "")]
+
+
 def test_celery_tasks_are_neither_run_nor_published():
     def enqueue():
         app = importlib.import_module("celery").Celery(broker="no-such-transport://")

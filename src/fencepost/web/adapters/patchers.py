@@ -40,8 +40,10 @@ class Replacement:
         """The parts of the attribute's name, such as ``("Charge", "create")``."""
         if issubclass(type(self.owner), types.ModuleType):
             return (self.attribute,)
-        has_name = issubclass(type(self.owner), type) or type(self.owner).__name__ == "PromiseProxy"  # a Celery task
-        owner = self.owner if has_name else type(self.owner)
+        kind = type(self.owner)
+        if kind.__module__ == "celery.local":  # a proxy for a task, whose class is named after its function
+            kind = self.owner.__class__
+        owner = self.owner if issubclass(kind, type) else kind
         return (owner.__name__, self.attribute)
 
 

@@ -60,14 +60,11 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
         effect=f"`{harm.subject}`",
         has_transaction=has_transaction,
         has_outer_join=bool(window and _OUTER_JOIN.search(window.read.request.text)),
+        is_number=any(change.is_numeric and change.table == harm.subject for change in harm.extra + harm.missing),
     )
 
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
-    """Return the advice for an exception.
-
-    The text depends on nothing but the remedy, so that the reports can fold the findings that share one.
-    """
     if failure.cause is FailureCause.DUPLICATE_KEY:
         return remedy_for(Kind.CHECK_THEN_ACT, _LAYERS[orm], anomaly=Anomaly.UNHANDLED_REFUSAL)
     return _FOR_FAILURES[failure.cause]

@@ -278,6 +278,8 @@ def _difference_of_race(race: HarmfulRace) -> Difference | None:
     without = "a run without the race"
     reference = race.reference or baseline.nearest(run.changes)
     is_request = baseline.recording.kind is UnitKind.REQUEST
+    if harm.proof and harm.proof.change:
+        return _difference(harm, run, reference, without)
     if is_request and harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
         return Difference(
             "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
@@ -306,7 +308,9 @@ def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str
 
 
 def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
-    changes = [change for change in harm.extra + harm.missing if change.table == harm.subject]
+    proven = harm.proof.change if harm.proof else None
+    table = proven.table if proven else harm.subject
+    changes = [proven] if proven else [change for change in harm.extra + harm.missing if change.table == table]
     for change in sorted(changes, key=lambda each: (not each.is_numeric, each.is_timestamp, each)):
         if change.verb is ChangeType.UPDATE:
             actual, expected = (
@@ -325,7 +329,7 @@ def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, with
             return Difference(
                 f"{change.table} gets", counted(counts[0], "new row"), f"{without} adds", (str(counts[1]),)
             )
-    rows = [[change.after for change in side if change.table == harm.subject] for side in (harm.extra, harm.missing)]
+    rows = [[change.after for change in side if change.table == table] for side in (harm.extra, harm.missing)]
     if all(rows):
-        return Difference(f"{harm.subject} gets the row", f"({rows[0][0]})", f"{without} adds", (f"({rows[1][0]})",))
+        return Difference(f"{table} gets the row", f"({rows[0][0]})", f"{without} adds", (f"({rows[1][0]})",))
     return None
