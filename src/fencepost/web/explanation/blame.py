@@ -51,9 +51,10 @@ def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: boo
     one, other = ours[depth - 1], theirs[depth - 1]
     if to_second is None:
         return Lines(one, other, other)
-    if one == other and name_of(to_second) not in names_called(other):
-        return Lines(to_first or one, to_second, to_second)
     callee = second[second.index(other) - 1]
+    calls_fake = callee not in theirs and not is_in_library(callee)
+    if one == other and not calls_fake and name_of(to_second) not in names_called(other):
+        return Lines(to_first or one, to_second, to_second)
     if first_is_read and hands_on(other) and not is_in_library(callee):
         return Lines(one, to_second, to_second)
     return Lines(one, other, other)
