@@ -88,12 +88,12 @@ def timeline_headings(diagnostic: Diagnostic) -> dict[int, str]:
     return {actor: one_line(name) for actor, name in enumerate(diagnostic.actors) if actor in active}
 
 
-def timeline_lines(diagnostic: Diagnostic, width: int) -> list[Text]:
+def timeline_lines(diagnostic: Diagnostic, width: int, *, is_stacked: bool = False) -> list[Text]:
     """Lay out the timeline in lines of at most ``width`` cells, unless that leaves too little room for any text."""
     cells = timeline_cells(diagnostic)
     headings = timeline_headings(diagnostic)
     columns = _unwrapped_columns(cells, headings, width) or _wrapped_columns(cells, headings, width)
-    if not columns:
+    if is_stacked or not columns:
         return _stacked_lines(cells, headings, width)
 
     heading_line = Text()

@@ -45,7 +45,7 @@ class Display:
         self._stream = stream
         is_capable = stream.isatty() and os.environ.get("TERM") != "dumb"
         has_color = _wants_color(default=is_capable) if color is None else color
-        self._has_bar = is_capable and has_color
+        self.has_bar = is_capable and has_color
         self._console = Console(file=stream, color_system="standard" if has_color else None, no_color=False)
         self._is_bar_visible = False
         self._last_progress = time.monotonic()
@@ -71,7 +71,7 @@ class Display:
         if progress.found:
             line.append("; ")
             line.append(f"found {progress.found}", styles.CAUTION)
-        if self._has_bar:
+        if self.has_bar:
             self.announce(progress.headlines)
             self._draw_bar(line, progress.fraction)
         elif time.monotonic() - self._last_progress >= LOG_PROGRESS_INTERVAL_S:

@@ -14,13 +14,15 @@ from rich.text import Text
 from fencepost.base.text import ELLIPSIS, one_line
 from fencepost.findings import styles
 from fencepost.findings.columns import timeline_lines
-from fencepost.findings.diagnostics import Diagnostic, Difference, Location
+from fencepost.findings.diagnostics import Diagnostic, Difference, Excerpt, Location
 from fencepost.findings.differences import Segment, compare_values, elide
 from fencepost.findings.paths import short_path
 
 INDENT = "  "
 MAX_EXPECTED_VALUES = 3
 MAX_VALUE_WIDTH = 240
+COMPACT_WIDTH = 120
+"""The width of a compact timeline in files and pipes."""
 
 
 class Level(StrEnum):
@@ -28,7 +30,10 @@ class Level(StrEnum):
 
     ERROR = "error"
     WARNING = "warning"
+    NOTE = "note"
     KNOWN = "known"
+    ALSO = "also"
+    """A further outcome of the finding above."""
 
     @property
     def style(self) -> str:
@@ -75,6 +80,21 @@ def diagnostic_lines(
     return lines + closing
 
 
+def compact_lines(diagnostic: Diagnostic, *, width: int | None, remarks: Sequence[Remark], code: str) -> list[Text]:
+    """Lay out an error with one line for each of its parts. The source is shown only along with a timeline."""
+    diagnostic = diagnostic.printable()
+    lines = heading_lines(diagnostic, Level.ERROR, width, code=code)
+    if diagnostic.timeline:
+        for excerpt in diagnostic.listing:
+            label = f"  <- {_label_of(excerpt, diagnostic)}" if excerpt.label else ""
+            lines.append(Text.assemble(_numbered(excerpt.location, diagnostic), (label, styles.MARGIN)))
+        lines += timeline_lines(diagnostic, width or COMPACT_WIDTH, is_stacked=True)
+    if difference := diagnostic.difference:
+        actual, expected = compare_values(difference)
+        lines.append(_sentence(difference, elide(actual), [elide(value) for value in expected]))
+    return lines + [line for remark in remarks for line in remark.lines(width)]
+
+
 def heading_lines(diagnostic: Diagnostic, level: Level, width: int | None = None, *, code: str = "") -> list[Text]:
     """Return the kind, or ``code`` in its place, and the message, followed by the location if there is one."""
     label = Text(f"{level}[{code or diagnostic.kind}]: ", level.style)
@@ -101,27 +121,38 @@ def _gutter(diagnostic: Diagnostic) -> str:
 
 
 def _source_lines(diagnostic: Diagnostic) -> list[Text]:
-    """A line of another function than the one in the heading says where it is."""
     gutter = _gutter(diagnostic)
     margin = Text(f"{gutter} |", styles.MARGIN)
     lines = []
     for excerpt in diagnostic.listing:
-        location = excerpt.location
-        lines.append(Text.assemble((f"{location.line:>{len(gutter)}} | ", styles.MARGIN), location.source))
+        lines.append(_numbered(excerpt.location, diagnostic))
         if excerpt.label:
-            is_near = diagnostic.location is not None and location.is_in_function_of(diagnostic.location)
-            label = excerpt.label if is_near else f"{excerpt.label} ({describe_location(location)})"
-            lines.append(Text(f"{gutter} | ^ {label}", styles.MARGIN))
+            lines.append(Text(f"{gutter} | ^ {_label_of(excerpt, diagnostic)}", styles.MARGIN))
     return [margin, *lines, margin.copy()] if lines else []
+
+
+def _numbered(location: Location, diagnostic: Diagnostic) -> Text:
+    return Text.assemble((f"{location.line:>{len(_gutter(diagnostic))}} | ", styles.MARGIN), location.source)
+
+
+def _label_of(excerpt: Excerpt, diagnostic: Diagnostic) -> str:
+    """Return the label of a line. One of another function than that in the heading says where it is."""
+    is_near = diagnostic.location is not None and excerpt.location.is_in_function_of(diagnostic.location)
+    return excerpt.label if is_near else f"{excerpt.label} ({describe_location(excerpt.location)})"
+
+
+def _sentence(difference: Difference, actual: Sequence[Segment], expected: Iterable[Sequence[Segment]]) -> Text:
+    sentence = Text.assemble(INDENT, difference.subject, " ", _highlight(actual, styles.BAD))
+    for index, value in enumerate(expected):
+        sentence.append(" or " if index else f"; {difference.reference} ")
+        sentence.append(_highlight(value, styles.GOOD))
+    return sentence
 
 
 def _difference_lines(difference: Difference, width: int) -> list[Text]:
     """Return one sentence if it fits, and otherwise the values below each other."""
     actual, expected = compare_values(difference)
-    sentence = Text.assemble(INDENT, difference.subject, " ", _highlight(actual, styles.BAD))
-    for index, value in enumerate(expected):
-        sentence.append(" or " if index else f"; {difference.reference} ")
-        sentence.append(_highlight(value, styles.GOOD))
+    sentence = _sentence(difference, actual, expected)
     if sentence.cell_len <= width or not expected:
         return [sentence]
 

@@ -24,7 +24,7 @@ reason = "fines are waived"
 
 @pytest.fixture(scope="module")
 def outcome(tmp_path_factory):
-    return Project(shutil.copytree(PROJECTS / "django_places", tmp_path_factory.mktemp("places") / "project")).run()
+    return Project(shutil.copytree(PROJECTS / "django_places", tmp_path_factory.mktemp("places") / "project")).run("-v")
 
 
 @pytest.fixture(scope="module")
@@ -101,6 +101,15 @@ def test_both_lines_are_shown(outcome, lines):
 )
 def test_the_advice_names_no_lock_or_transaction_that_is_there(errors, route, advice):
     assert advice in errors[route]["help"]
+
+
+@pytest.mark.slow
+def test_a_short_timeline_has_only_the_steps_that_matter(project):
+    outcome = project("django_places").run("-k", "after_check or issues_card", "--fencepost-pairs=0")
+    race, crash, *_ = outcome.summary.split("\n\n")
+    steps = re.compile(r"SELECT|UPDATE|INSERT|COMMIT|dies|\bresponds")
+    assert steps.findall(race) == ["SELECT", "SELECT", "UPDATE", "UPDATE"]
+    assert steps.findall(crash) == ["UPDATE", "dies", "responds"]
 
 
 @pytest.mark.slow

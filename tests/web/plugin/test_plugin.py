@@ -48,14 +48,13 @@ def test_ctrl_c_gives_an_incomplete_report_and_accepts_nothing(counter):
     assert not (counter.directory / "ci").exists()
 
 
-def test_endpoints_are_selected_and_a_finding_is_announced_before_the_report(project):
+def test_endpoints_are_selected_and_a_log_has_each_headline_once(project):
     patterns = ["--fencepost-only=POST */buy", "--fencepost-only=/typo", "-o", "fencepost_exclude=/right/*"]
     outcome = project("django_shop").run(*patterns)
     assert list(outcome.report["endpoints"]) == ["POST /wrong/buy"]
     assert "excluded: 12 endpoints: POST /right/buy, " in outcome.output
     assert outcome.report["errors"] == ["--fencepost-only /typo matches no endpoint that the tests write through"]
-    before, _, _ = outcome.output.partition("= fencepost =")
-    assert before.count("\nso far: if POST /wrong/buy is sent twice at once, an update of shop_product is lost") == 1
+    assert outcome.output.count("POST /wrong/buy is sent twice at once") == 1
 
 
 def test_pytest_does_not_wait_for_a_replay_that_hangs_once_the_time_has_run_out(counter):

@@ -50,7 +50,7 @@ def services(monkeypatch):
 
 
 def test_each_incorrect_view_is_found_and_no_correct_one(project):
-    outcome = project("django_effects").run()
+    outcome = project("django_effects").run("-v")
     assert outcome.symptoms() == {
         "POST /wrong/task_twice": {"effect-twice"},
         "POST /wrong/task_before_commit": {"effect-before-commit"},

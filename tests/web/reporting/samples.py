@@ -41,6 +41,7 @@ def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int
         endpoints=[f"POST /{name}"],
         test=TEST,
         diagnostic=diagnostic,
+        short_timeline=diagnostic.timeline,
         schedule=(0, 1),
     )
     return replace(finding, **changes)

@@ -15,7 +15,7 @@ from fencepost.findings.paths import portable_path
 from fencepost.web.data.findings import FormerIdentity, Scenario
 from fencepost.web.data.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
 from fencepost.web.data.results import EndpointResult, Results
-from fencepost.web.data.rules import Rule
+from fencepost.web.data.rules import Evidence, Rule
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.files import accept_findings
 from tests.web.reporting.samples import (
@@ -111,10 +111,17 @@ def test_an_entry_hides_nothing_worse_and_nothing_else(accepted, new):
     assert [cause.worst for cause in report.failing] == [new]
 
 
-def test_each_member_of_a_folded_entry_is_accepted_by_itself():
-    old = [crash("a", line=1), crash("b", line=2)]
-    report = report_of(results_of(*old, crash("c", line=3)), accepting(*old))
-    assert [group.endpoints for group in report.groups] == [["POST /c"]]
+def test_each_part_of_a_finding_is_accepted_by_itself():
+    old = [race(symptom=Symptom.BROKEN), crash("buy")]
+    new = crash("helper", endpoints=["POST /buy"])
+    report = report_of(results_of(*old, new), accepting(*old))
+    assert len(report.entries) == 2
+    assert [cause.findings for cause in report.failing] == [[new]]
+
+
+def test_an_entry_has_the_worst_symptom_whichever_has_the_best_evidence():
+    findings = [race(evidence=Evidence.WRONG_VALUE), race(symptom=Symptom.HALF_DONE, evidence=Evidence.DOUBLE_GAIN)]
+    assert accept(results_of(*findings)).failing == []
 
 
 def test_a_worse_symptom_is_explained_and_keeps_the_reason():

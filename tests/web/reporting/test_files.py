@@ -19,7 +19,7 @@ GITHUB = {"GITHUB_ACTIONS": "true"}
 
 
 def everything():
-    """Return a report with a race, two folded crashes, a note, an accepted finding and a stale entry."""
+    """Return a report with a race, two crashes, a note, an accepted finding and a stale entry."""
     old = race("old", line=5)
     findings = [race(regression_test="assert 1 < 2\n"), crash("a", line=1), crash("b", line=2), old]
     results = results_of(*findings, race("tag", Symptom.SERVER_ERROR, line=4))
@@ -32,9 +32,9 @@ def test_the_json_report_has_each_finding_with_its_key():
     assert (document["status"], document["complete"]) == ("failed", True)
     assert [(each["endpoints"], each["harmful"], each["accepted"]) for each in document["findings"]] == [
         (["POST /buy"], True, False),
-        (["POST /old"], True, True),
         (["POST /a"], True, False),
         (["POST /b"], True, False),
+        (["POST /old"], True, True),
         (["POST /tag"], False, False),
     ]
     first = document["findings"][0]
@@ -44,10 +44,24 @@ def test_the_json_report_has_each_finding_with_its_key():
     assert [entry["key"]["hazard"] for entry in document["stale"]] == ["crash"]
 
 
+def test_one_fix_is_one_finding_in_each_report_but_keeps_a_regression_test_for_each_key():
+    findings = [race(regression_test="assert 1"), crash("buy", regression_test="assert 2")]
+    report = write_results(report_of(results_of(*findings)))
+    first, second = json.loads((DIRECTORY / "web.json").read_text())["findings"]
+    assert first["cause"] == second["cause"] == 1
+    assert first["regression_test"] != second["regression_test"]
+    (annotation,) = annotations(report, GITHUB)
+    page = (DIRECTORY / "web.html").read_text()
+    assert page.count("error[") == text_of(report).count("error[") == 1
+    for text in (annotation, page, text_of(report)):
+        assert "lock the row" in text
+        assert "use a transaction" in text
+
+
 def test_the_page_has_each_part_of_the_report():
     write_results(everything())
     page = (DIRECTORY / "web.html").read_text()
-    for text in ["2 endpoints are not atomic", "assert 1 &lt; 2", "<h2>Notes", "<h2>Accepted", "no longer shows"]:
+    for text in ["POST /b shows half-done", "assert 1 &lt; 2", "<h2>Notes", "<h2>Accepted", "no longer shows"]:
         assert text in page
     assert page.count('class="timeline"') == 5
 

@@ -7,10 +7,13 @@ from itertools import permutations
 import pytest
 
 from fencepost.findings.kinds import Symptom
+from fencepost.web.adapters.tasks.base import Call
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip
-from fencepost.web.data.rules import Rule
+from fencepost.web.data.rules import Evidence, Rule
+from fencepost.web.data.units import UnitKind
+from fencepost.web.recording.recorder import Recorder
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
@@ -20,13 +23,6 @@ pytestmark = pytest.mark.unit
 MYSQL = UnsupportedStack("uses MySQL, which is not supported")
 
 
-def test_exceptions_with_one_remedy_are_one_entry_that_follows_damaged_data():
-    exceptions = [race(name, Symptom.SERVER_ERROR, rule=Rule.EXCEPTION) for name in ("a", "b", "c")]
-    report = report_of(results_of(*exceptions, crash()))
-    assert [len(group.causes) for group in report.groups] == [1, 3]
-    assert "error[server-error]: 3 endpoints need the same fix; for example, POST /a" in text_of(report)
-
-
 def test_one_line_is_one_entry_with_its_worst_symptom():
     mild = race("buy", Symptom.SERVER_ERROR, endpoints=["POST /cart"])
     worst = race("buy", Symptom.ACCEPTED_TWICE, scenario=Scenario.TWO_USERS, regression_test="def test(): ...")
@@ -34,41 +30,31 @@ def test_one_line_is_one_entry_with_its_worst_symptom():
         """\
 error[accepted-twice]: POST /buy shows accepted-twice
   --> shop/views.py:17 in buy
-   |
 17 | product.save()
-   |
-
-    request A                        request B
-      UPDATE product  views.py:17
-                                       UPDATE product  views.py:17
-
-  note: this also happens with POST /cart
+    request A    UPDATE product  views.py:17
+    request B    UPDATE product  views.py:17
   help: lock the row (fencepost explain lost-update)
   regression test: results/regression_buy_accepted_twice.py
   reproduce: pytest --fencepost test_shop.py::test_buy
 
 examined: 2 of 2 endpoints
-explored: 2 races completely (12 schedules); 2 crash points
-settings: PostgreSQL, otherwise those of the tests (--fencepost-setting adds those of production)
 found:    1 new finding
-report:   results/web.html
+report:   results/web.html (or -v) has details
 help:     fix the findings, or accept them with --fencepost-accept"""
     )
 
 
-def test_races_come_before_crashes_and_notes_last_in_whichever_order_they_were_found():
+def test_the_evidence_decides_the_order_and_then_races_come_before_crashes():
     expected = [
+        crash("e", evidence=Evidence.LOST_DATA),
+        race("f", evidence=Evidence.FAILED_REQUEST),
         race("a", Symptom.ACCEPTED_TWICE, line=1),
         race("b", Symptom.NOT_SERIALIZABLE, line=2),
-        crash("b", Symptom.BROKEN, line=2),
+        crash("d", Symptom.BROKEN, line=2),
         race("c", Symptom.ACCEPTED_TWICE, line=3, rule=Rule.NO_EVIDENCE),
     ]
     for findings in permutations(expected):
         assert [cause.worst for cause in find_causes(findings)] == expected
-
-
-def test_a_helper_that_commits_is_a_cause_for_each_table():
-    assert len(find_causes([race(), race(subject="voucher")])) == 2
 
 
 def test_a_write_that_is_flushed_at_different_lines_of_a_function_is_one_cause():
@@ -76,34 +62,40 @@ def test_a_write_that_is_flushed_at_different_lines_of_a_function_is_one_cause()
     assert [cause.findings for cause in find_causes(findings)] == [findings]
 
 
-def test_crashes_with_one_remedy_are_folded():
-    findings = [crash("a", line=1), crash("b", line=2), crash("long", Symptom.BROKEN, line=3)]
-    findings.append(crash("long", line=3, endpoints=["PUT /alias"]))
-    text = text_of(report_of(results_of(*findings, crash("pay", line=4, remedy="pass an idempotency key"))))
-    assert "error[broken-from-then-on]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
-    assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
-    assert text.count("error[") == text.count("request A") == 2
-    assert "this also happens with PUT /alias" in text
-    assert "4 new findings (grouped into 2 errors)" in text
+def crash_in(function, *routes, **changes):
+    return [crash(function, endpoints=[f"POST /{route}"], **changes) for route in routes]
 
 
-def test_all_the_harm_of_one_race_in_one_function_is_one_entry():
-    findings = [
-        race("buy", Symptom.BROKEN),
-        race("buy", Symptom.HALF_DONE, subject="basket"),
-        race("track", subject="visit", endpoints=["POST /buy"]),
-        race("take", scenario=Scenario.TWO_USERS, endpoints=["POST /buy"]),
-    ]
-    text = text_of(report_of(results_of(*findings)))
-    assert text.startswith("error[broken-from-then-on]: POST /buy shows broken")
-    assert "the same race also causes (-v shows their tests):\n    half-done  basket  shop/views.py:17 in buy" in text
-    assert text.count("error[") == 3
+FIXES = {
+    "one function": ([race("a"), race("a", subject="voucher", scenario=Scenario.PAIR), crash("a")], ["a"]),
+    "only the same advice": ([crash("a"), crash("b")], ["a", "b"]),
+    "crashes of one request": ([crash("a"), *crash_in("b", "a"), race("b")], ["ab"]),
+    "races of one request": ([race("a"), race("b", endpoints=["POST /a"])], ["a", "b"]),
+    "a chain of helpers": ([*crash_in("a", "x", "y"), *crash_in("b", "y", "z")], ["a", "b"]),
+    "a note in between": ([crash("a"), crash("b"), *crash_in("a", "b", rule=Rule.NO_EVIDENCE)], ["a", "b"]),
+}
 
 
-def test_the_races_of_different_requests_to_one_endpoint_are_separate_entries():
-    with_coupon = race("buy", Symptom.ACCEPTED_TWICE, subject="coupon", test="test_shop.py::test_coupon")
-    text = text_of(report_of(results_of(with_coupon, race("buy", line=19))))
-    assert text.count("error[") == 2
+@pytest.mark.parametrize(("findings", "functions"), FIXES.values(), ids=FIXES)
+def test_one_fix_is_one_finding(findings, functions):
+    for order in permutations(findings):
+        causes = report_of(results_of(*order)).causes
+        found = [{each.diagnostic.location.function for each in cause.findings} for cause in causes]
+        assert found == [set(each) for each in functions]
+
+
+def test_only_the_worst_errors_have_a_timeline_and_a_note_has_one_line_for_its_function():
+    errors = [race(f"e{number}", evidence=Evidence.WRONG_VALUE, background=["B is a copy"]) for number in range(12)]
+    names = ["e0", *(f"n{number}" for number in range(25))]
+    notes = [make(name, subject="tag", rule=Rule.NO_EVIDENCE) for name in names for make in (race, crash)]
+    results = results_of(*errors, *notes)
+    quiet, verbose = (text_of(report_of(results, verbose=each), width=120) for each in (False, True))
+    assert [quiet.count(text) for text in ("error[", "reproduce:", "request A", "note[")] == [12, 12, 3, 25]
+    assert "\nnote[lost-update]: shop/views.py:17 in n0: POST /n0 shows lost-update\n" in quiet
+    assert "12 new findings, 25 notes" in quiet
+    assert verbose.count("request A") == len(results.findings)
+    for detail in ("wrong-value", "B is a copy"):
+        assert [detail in text for text in (quiet, verbose, page.render(report_of(results)))] == [False, True, True]
 
 
 def test_notes_are_counted_unless_they_are_asked_for():
@@ -111,9 +103,9 @@ def test_notes_are_counted_unless_they_are_asked_for():
     quiet, verbose, strict = (
         report_of(results_of(*notes), **options) for options in ({}, {"verbose": True}, {"strict": True})
     )
-    assert "no new findings, 3 notes (1 mail-twice, 2 server-error); web.html or -v shows the notes" in text_of(quiet)
-    assert "-->" not in text_of(quiet)
-    assert text_of(verbose).count("warning[") == text_of(strict).count("error[") == 3
+    assert "no new findings, 3 notes\n" in text_of(quiet)
+    assert "views.py" not in text_of(quiet)
+    assert text_of(verbose).count("note[") == text_of(strict).count("error[") == 3
     assert "reproduce: pytest --fencepost -v test_shop.py" in text_of(verbose)
     assert "reproduce: pytest --fencepost --fencepost-strict test_shop.py" in text_of(strict)
     assert [report.status.exit_status for report in (quiet, verbose, strict)] == [0, 0, 1]
@@ -142,17 +134,25 @@ only partly examined:
 caveat: the copy has no triggers
 
 examined: 2 of 11 endpoints, 1 of them only partly
-explored: 1 race completely and 1 race up to 2 preemptions (46 schedules); 1 crash point
-settings: PostgreSQL, ATOMIC_REQUESTS=True
 found:    no new findings
-report:   results/web.html"""
+report:   results/web.html (or -v) has details"""
     )
     assert report.status.exit_status == 0
-    assert "POST /search5" in text_of(report_of(results, verbose=True))
+    verbose = text_of(report_of(results, verbose=True, settings=report.options.settings))
+    assert "POST /search5" in verbose
+    assert "explored: 1 race completely and 1 race up to 2 preemptions (46 schedules); 1 crash point" in verbose
+    assert "settings: PostgreSQL, ATOMIC_REQUESTS=True" in verbose
     assert max(map(len, text_of(report, width=50).splitlines())) <= 50
 
 
-def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request():
+def test_a_search_that_was_cut_short_is_always_mentioned():
+    explorations = [Exploration(scenario, 1, is_complete=False) for scenario in (Scenario.PAIR, Scenario.CRASH)]
+    endpoint = replace(examined(), explorations=explorations)
+    text = text_of(report_of(results_of(endpoints={"POST /pay": endpoint})))
+    assert "explored: 1 race only in part, only some crash points of 1 request" in text
+
+
+def test_the_races_that_were_skipped_are_shown_on_request():
     no_user, no_stock = Skip(Competition.TWO_USERS, "no user"), Skip(Competition.LAST_ONE, "no stock")
     endpoints = {
         "PUT /a": replace(examined(), skips={no_user, no_stock}),
@@ -160,7 +160,7 @@ def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request(
     }
     quiet, verbose = (report_of(results_of(endpoints=endpoints), verbose=each) for each in (False, True))
     phrase = "races between two users at 1 endpoint, and for the last item in stock at 2 endpoints"
-    assert f"skipped:  {phrase}; web.html or -v says why\n" in text_of(quiet)
+    assert f"skipped:  {phrase}\n" in text_of(verbose)
     assert "no race for the last item in stock:\n  - no stock: PUT /a and PUT /b\n" in text_of(verbose)
     assert phrase in page.render(quiet)
     assert "<h2>No race between two users</h2>" in page.render(quiet)
@@ -221,12 +221,20 @@ def test_the_command_works_from_the_directory_of_the_run(tmp_path):
     assert command == "pytest --fencepost --ds=ci 'backend/test_a.py::test_b[x y]'"
 
 
-def test_dismissed_outcomes_are_counted_and_their_rules_shown_on_request():
+def test_dismissed_outcomes_and_their_rules_are_shown_on_request():
     endpoint = replace(examined(), dismissals=Counter({Rule.CLEAN_REFUSAL: 2, Rule.SECOND_CLICK: 1}))
     results = results_of(endpoints={"POST /buy": endpoint})
-    assert "no new findings, 3 outcomes dismissed; web.html or -v says why" in text_of(report_of(results))
+    assert "dismissed" not in text_of(report_of(results))
     line = f"clean-refusal, {Rule.CLEAN_REFUSAL.description}"
     assert line not in text_of(report_of(results))
     assert f"{line}: POST /buy (2)" in text_of(report_of(results, verbose=True))
     assert line in page.render(report_of(results))
     assert report_of(results, strict=True).status.exit_status == 0
+
+
+@pytest.mark.parametrize("kind", [UnitKind.TASK, UnitKind.COMMAND])
+def test_a_task_or_a_command_that_never_writes_is_listed(kind):
+    recorder = Recorder()
+    with recorder.record(Call(kind, "sweep", print)):
+        pass
+    assert f"does not write to the database in any test: {kind} sweep" in text_of(report_of(recorder.results))

@@ -86,4 +86,4 @@ def test_a_bounded_search_passes_and_says_what_it_has_covered(depth, phrase):
     exploration = replace(Exploration(Scenario.DOUBLE_SUBMIT, 4, is_complete=False), **depth)
     report = report_of(results_of(endpoints={"POST /buy": replace(examined(), explorations=[exploration])}))
     assert report.status.exit_status == 0
-    assert f"explored: 1 race {phrase} (4 schedules)" in text_of(report)
+    assert f"explored: 1 race {phrase} (4 schedules)" in text_of(report_of(report.results, verbose=True))

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fencepost.findings.diagnostics import Diagnostic, Location
+from fencepost.findings.diagnostics import Diagnostic, Entry, Location
 from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Schedule
 from fencepost.web.data.rules import Evidence, Rank, Rule
@@ -55,6 +55,10 @@ class Finding:
     """The test of the second request of a pair, if it is another test."""
     diagnostic: Diagnostic
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
+    short_timeline: Sequence[Entry] = ()
+    """The steps that make up the race or the crash, each in one entry."""
+    background: Sequence[str] = ()
+    """The notes that ask for no action, which the default output leaves out."""
     schedule: Schedule
     former: Sequence[FormerIdentity] = ()
     contention: str = ""

@@ -96,6 +96,8 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     evidence |= {statement.began for order in lock_orders for statement in order}
+    evidence |= _about(harm, run)
+    timeline = RequestTimeline(run, race.baseline.serial)
     if failure:
         advice = advice_for_failure(failure, recordings[0].orm)
     else:
@@ -107,18 +109,22 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
         location=place.location,
         excerpts=place.excerpts,
         actors=actors_of_race(scenario, recordings),
-        timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
+        timeline=timeline.entries(evidence),
         difference=_difference_of_race(race),
         notes=[
             *_notes_on_invariant(run.violations.get(harm.invariant)),
-            *_notes_on_cause(kind, conclusion),
             *_notes_on_place(place),
             *_notes_on_overlap(*recordings),
         ],
         help=advice,
     )
-    finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
-    return replace(finding, former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]))
+    finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets)
+    return replace(
+        finding,
+        short_timeline=timeline.short_entries(evidence | _stale_reads(window, run)),
+        background=[one_line(timeline.secrets.conceal(note)) for note in _notes_on_cause(kind, conclusion)],
+        former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]),
+    )
 
 
 def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
@@ -127,6 +133,8 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     reference = crash.reference or (crash.twice if harm.symptom is Symptom.BROKEN else crash.once)
     steps = steps_around(crash)
     place = place_of_crash(crash, steps)
+    evidence = crash_evidence(run) | _about(harm, run)
+    timeline = RequestTimeline(run, [crash.once, crash.twice], recording.delivery.retry)
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.KILL,
@@ -134,13 +142,15 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
         location=place.location,
         excerpts=place.excerpts,
         actors=[recording.kind.value, "retry"],
-        timeline=RequestTimeline(run, recording.delivery.retry).entries(crash_evidence(run) | _about(harm, run)),
+        timeline=timeline.entries(evidence),
         difference=_difference(harm, run, reference, "a run without a crash"),
         notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place) + _notes_on_retry(recording.delivery),
         help=advice_for_crash(crash, kind, steps, recording.orm),
     )
-    finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
-    return replace(finding, former=_former_identities(harm, [crash.once, run]))
+    finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, run, timeline.secrets)
+    return replace(
+        finding, short_timeline=timeline.short_entries(evidence), former=_former_identities(harm, [crash.once, run])
+    )
 
 
 def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedUnit) -> Finding:
@@ -152,6 +162,7 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
     reads = [each.began for each in run.statements if each.actor == 1 and each.effects.regions]
     evidence = {task.steps - 1, *(reads[-1:] if error else reads[:1]), *_about(harm, run)}
     evidence |= {each.began for each in unseen_writes(task, run)[:1]}
+    timeline = RequestTimeline(run, race.baseline.serial)
     diagnostic = Diagnostic(
         kind=Kind.RACE_CONDITION,
         trigger=Trigger.CONCURRENCY,
@@ -159,7 +170,7 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
         location=place.location,
         excerpts=place.excerpts,
         actors=[recording.kind.value, "enqueued task"],
-        timeline=RequestTimeline(run).entries(evidence),
+        timeline=timeline.entries(evidence),
         difference=_difference(harm, run, race.baseline.serial[0], "a later start"),
         notes=[
             *_notes_on_invariant(run.violations.get(harm.invariant)),
@@ -167,14 +178,15 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
         ],
         help=advice_for_early_start(recording.orm),
     )
-    return _finding(harm, Scenario.EARLY_START, [recording], diagnostic, [run, *race.baseline.serial])
+    finding = _finding(harm, Scenario.EARLY_START, [recording], diagnostic, run, timeline.secrets)
+    return replace(finding, short_timeline=timeline.short_entries(evidence))
 
 
 def with_notes_on_contention(finding: Finding, contention: Contention) -> Finding:
     """Say how the rows differ from those of the test."""
     notes = list(finding.diagnostic.notes)
     if contention.twin:
-        notes.append("user B is a copy of the test's user")
+        finding = replace(finding, background=[*finding.background, "user B is a copy of the test's user"])
     if contention.scarcity:
         notes.append(f"this ran with {contention.scarcity}, so that there is enough for only one request")
     return replace(finding, contention=contention.name, diagnostic=replace(finding.diagnostic, notes=notes))
@@ -183,7 +195,7 @@ def with_notes_on_contention(finding: Finding, contention: Contention) -> Findin
 def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replayer) -> Finding:
     host_name = "A" if parts[0].replayer is host else "B"
     note = f"both ran on the rows that {host_name} has found in {host.recording.test}"
-    return replace(finding, diagnostic=replace(finding.diagnostic, notes=[*finding.diagnostic.notes, note]))
+    return replace(finding, background=[*finding.background, note])
 
 
 def _notes_on_overlap(first: RecordedUnit, second: RecordedUnit) -> list[str]:
@@ -219,11 +231,9 @@ def _finding(
     scenario: Scenario,
     recordings: Sequence[RecordedUnit],
     diagnostic: Diagnostic,
-    runs: Sequence[RequestRun],
+    run: RequestRun,
+    secrets: Secrets,
 ) -> Finding:
-    """Return a finding without the secrets of these runs, of which the harmful one comes first."""
-    run = runs[0]
-    secrets = Secrets.of(run.testbed.seed, [each.observation for each in runs])
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -271,6 +281,15 @@ def _about(harm: Harm, run: RequestRun) -> set[int]:
         return {index for index, action in actions if action.request and action.request.stack == harm.effect.stack}
     writes = [each for each in run.statements if harm.subject in each.effects.written_tables]
     return set({statement.actor: statement.began for statement in reversed(writes)}.values())
+
+
+def _stale_reads(window: ReadWindow | None, run: RequestRun) -> set[int]:
+    """Return the index at which each actor first makes the read of a window."""
+    if window is None:
+        return set()
+    stack, tables = window.read.request.stack, window.read.effects.tables
+    reads = [each for each in run.statements if each.request.stack == stack and each.effects.tables == tables]
+    return set({statement.actor: statement.began for statement in reversed(reads)}.values())
 
 
 def _difference_of_race(race: HarmfulRace) -> Difference | None:

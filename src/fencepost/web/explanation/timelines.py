@@ -1,12 +1,13 @@
 """The timeline of a finding. A request has dozens of statements, so it shows only those that bear on the harm."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Role
 from fencepost.findings.sql_text import outline
 from fencepost.races.anomalies import Conclusion
+from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
 from fencepost.schedules.executions import Response
@@ -21,6 +22,7 @@ MAX_STATEMENTS = 4  # of one actor, apart from its commits
 MAX_LASTING_WRITES = 3
 """How many of the writes that were committed before a crash its timeline shows."""
 STATEMENT_WIDTH = 90
+SHORT_ENTRY_WIDTH = 80
 SUMMARY_WIDTH = 30
 """The longest row that is shown. A longer one is hard to read, and may hold a password hash or a token."""
 
@@ -28,10 +30,12 @@ SUMMARY_WIDTH = 30
 class RequestTimeline(Timeline):
     """The timeline of a run, with only the statements that bear on the harm, and without secrets."""
 
-    def __init__(self, run: RequestRun, retry: Retry = Retry.BY_USER) -> None:
+    def __init__(self, run: RequestRun, correct: Sequence[RequestRun] = (), retry: Retry = Retry.BY_USER) -> None:
         super().__init__(run.observation)
         self._fault = "gets an exception, and gives up" if retry is Retry.AFTER_EXCEPTION else "the process dies"
         self._run = run
+        self.secrets = Secrets.of(run.testbed.seed, [each.observation for each in (run, *correct)])
+        """The secrets of all these runs. Only a correct one may have stored what this one has tried to write."""
         self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
 
     def entries(self, evidence: Collection[int]) -> list[Entry]:
@@ -39,7 +43,38 @@ class RequestTimeline(Timeline):
         if LATER_REQUEST in self._results:
             result = self.result_of(LATER_REQUEST)
             entries.append(replace(result, text=f"a later request {result.text}", actor=None))
-        return [replace(entry, text=self._run.secrets.conceal(entry.text)) for entry in entries]
+        return [replace(entry, text=self.secrets.conceal(entry.text)) for entry in entries]
+
+    def short_entries(self, evidence: Collection[int]) -> list[Entry]:
+        """Return only the evidence, the errors, the commits that come too late, and the failures."""
+        actions = self._run.execution.actions
+        statements = [each for each in self._run.statements if each.actor != LATER_REQUEST]
+        shown = {index for index in evidence if actions[index].actor != LATER_REQUEST}
+        chosen = [each for each in statements if each.began in shown or each.response.error]
+        shown |= {time for each in chosen for time in (each.began, each.ended)}
+        for write in chosen:
+            is_overtaken = any(
+                each.actor != write.actor and write.ended < each.began < write.committed for each in chosen
+            )
+            if write.has_committed_writes and is_overtaken:
+                shown.add(int(write.committed))
+        has_crashed = any(result.response is None for result in self._run.results)
+        last_of = {action.actor: index for index, action in enumerate(actions)}
+        entries = []
+        for index, action in enumerate(actions):
+            if index in shown and (parts := list(self._entries_of(index))):
+                entries.append(self._joined(parts))
+            is_notable = has_crashed or self._results[action.actor].has_failed
+            if index == last_of[action.actor] and is_notable and action.actor != LATER_REQUEST:
+                entries.append(self._joined([self.result_of(action.actor)]))
+        later = [entry for entry in self.entries(evidence) if entry.actor is None]
+        return [entry.printable() for entry in entries + later]
+
+    def _joined(self, parts: Sequence[Entry]) -> Entry:
+        """Put a statement and its result or its wait into one short entry."""
+        statement, *rest = (self.secrets.conceal(part.text.strip()) for part in parts)
+        suffix = " -> " + shorten(rest[-1].removeprefix("-> "), SHORT_ENTRY_WIDTH // 2) if rest else ""
+        return replace(parts[0], text=shorten(statement, SHORT_ENTRY_WIDTH - len(suffix)) + suffix)
 
     def choose(self, evidence: Collection[int]) -> set[int]:
         statements = self._run.statements
@@ -60,7 +95,7 @@ class RequestTimeline(Timeline):
         return chosen
 
     def describe_request(self, text: str) -> str:
-        return shorten(outline(self._run.secrets.conceal(text)), STATEMENT_WIDTH)
+        return shorten(outline(self.secrets.conceal(text)), STATEMENT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
         is_long_row = len(response.summary) > SUMMARY_WIDTH

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from fencepost.findings.annotations import command, diagnostic_message, position_of, workspace_of
 from fencepost.findings.layout import Level
 from fencepost.findings.paths import path_within
-from fencepost.web.reporting.presentation import describe_entry
+from fencepost.web.reporting.presentation import describe_entry, remarks_on_other_parts
 from fencepost.web.reporting.report import Report
 
 
@@ -21,7 +21,9 @@ def annotations(report: Report, environment: Mapping[str, str] = os.environ) -> 
         diagnostic = finding.diagnostic
         test_file = report.scope.root / finding.test.partition("::")[0]
         properties = position_of(diagnostic.location, test_file, workspace) | {"title": f"Fencepost: {finding.symptom}"}
-        commands.append(command(Level.ERROR, properties, diagnostic_message(diagnostic, report.rerun_command(finding))))
+        message = diagnostic_message(diagnostic, report.rerun_command(finding))
+        message += [f"{remark.label}: {remark.text}" for remark in remarks_on_other_parts(report, cause)]
+        commands.append(command(Level.ERROR, properties, message))
     commands += [command(Level.ERROR, {"title": "Fencepost"}, [problem]) for problem in report.problems]
     file = path_within(report.options.accepted_path, workspace)
     properties = ({"file": file} if file else {}) | {"title": "Fencepost: stale entry"}

@@ -1,4 +1,11 @@
-"""Merges the findings that have the same cause, groups the causes by their fix, and identifies them across runs."""
+"""Merges the findings that have one fix, and identifies them across runs.
+
+The reports show and count a ``Cause`` as one finding. It has all that is to be fixed in one function. One transaction
+fixes all crashes of a request, so a function with nothing but crashes joins another one that has crashes at all of its
+endpoints. It brings no new endpoint along, so a shared helper cannot chain unrelated functions together.
+
+Accepted entries and regression tests are finer: there is one for each ``Key``.
+"""
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
@@ -9,14 +16,15 @@ from fencepost.findings.accepted import Hazard, Key, place_of
 from fencepost.findings.diagnostics import Location
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.recordings import without_operation
+from fencepost.web.data.rules import Evidence
 
 
 @dataclass(frozen=True, eq=False)
 class Cause:
-    """The races, or the crashes, that harm one table and are fixed in one function, from whichever endpoint."""
+    """The findings that have one fix, whatever their endpoints, tables and scenarios."""
 
     findings: Sequence[Finding]
-    """Its findings, the worst first. In a report, those that an accepted entry leaves out come before all others."""
+    """Its findings, the worst first."""
 
     @property
     def worst(self) -> Finding:
@@ -26,68 +34,52 @@ class Cause:
     def endpoints(self) -> list[str]:
         return list(dict.fromkeys(endpoint for finding in self.findings for endpoint in finding.endpoints))
 
-
-@dataclass(frozen=True, eq=False)
-class Group:
-    """One entry of a report. It has the crashes or the exceptions with one remedy, or the harm of one race."""
-
-    causes: Sequence[Cause]
-    """Its causes, of which the first is shown in full."""
-
     @property
-    def worst(self) -> Finding:
-        return self.causes[0].worst
-
-    @property
-    def is_crash(self) -> bool:
-        return self.worst.scenario is Scenario.CRASH
-
-    @property
-    def shares_remedy(self) -> bool:
-        return self.is_crash or self.worst.is_exception
-
-    @property
-    def is_folded(self) -> bool:
-        return len(self.causes) > 1
-
-    @property
-    def endpoints(self) -> list[str]:
-        return list(dict.fromkeys(endpoint for cause in self.causes for endpoint in cause.endpoints))
+    def parts(self) -> list[Finding]:
+        """The worst finding for each key and symptom. The others repeat it with another test or scenario."""
+        parts: dict[Hashable, Finding] = {}
+        for finding in self.findings:
+            part = function_of(finding), finding.subject, hazard_of(finding.scenario), finding.symptom
+            parts.setdefault(part, finding)
+        return list(parts.values())
 
 
-def find_causes(findings: Iterable[Finding]) -> list[Cause]:
-    """Return the causes, the most important one first. The order in which they were found does not matter."""
+def find_causes(findings: Iterable[Finding], notes: Sequence[Finding] = ()) -> list[Cause]:
+    """Return the causes, the most important one first, each with the notes in its functions.
+
+    The order in which they were found does not matter.
+    """
+    groups: list[list[Finding]] = []
+    functions = [cause.findings for cause in by_function(findings)]
+    for own in sorted(functions, key=lambda each: (not _has_race(each), -len(_crashing_endpoints(each)))):
+        hosts = [group for group in groups if _crashing_endpoints(own) <= _crashing_endpoints(group)]
+        if hosts and not _has_race(own):
+            hosts[0] += own
+        else:
+            groups.append(list(own))
+    for group in groups:
+        places = set(map(function_of, group))
+        group.extend(note for note in notes if function_of(note) in places)
+        group.sort(key=importance)
+    return sorted(map(Cause, groups), key=lambda cause: importance(cause.worst))
+
+
+def by_function(findings: Iterable[Finding]) -> list[Cause]:
     members: dict[Hashable, list[Finding]] = {}
     for finding in sorted(findings, key=importance):
-        members.setdefault(_cause_of(finding), []).append(finding)
+        members.setdefault(function_of(finding), []).append(finding)
     return [Cause(each) for each in members.values()]
 
 
-def fold(causes: Iterable[Cause]) -> list[Group]:
-    members: dict[Hashable, list[Cause]] = {}
-    for cause in causes:
-        members.setdefault(_group_of(cause.worst), []).append(cause)
-    return [Group(each) for each in members.values()]
+def _has_race(findings: Iterable[Finding]) -> bool:
+    return any(finding.scenario is not Scenario.CRASH for finding in findings)
 
 
-def _group_of(finding: Finding) -> Hashable:
-    if finding.scenario is Scenario.CRASH:
-        return finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help
-    if finding.is_exception:
-        return finding.diagnostic.help
-    return finding.is_harmful, finding.scenario, tuple(finding.endpoints), finding.test, _function_of(finding)
+def _crashing_endpoints(findings: Iterable[Finding]) -> set[str]:
+    return {finding.endpoints[0] for finding in findings if finding.scenario is Scenario.CRASH}
 
 
-def _cause_of(finding: Finding) -> Hashable:
-    """Return a key that is equal for findings with the same cause.
-
-    It includes the table, because a generic function may read and write any table. It leaves out the line, because
-    SQLAlchemy may flush the same write at different lines of a function.
-    """
-    return finding.scenario is Scenario.CRASH, _function_of(finding), finding.subject
-
-
-def _function_of(finding: Finding) -> Hashable:
+def function_of(finding: Finding) -> Hashable:
     location = finding.diagnostic.location
     return (location.path, location.function) if location else finding.endpoints[0]
 
@@ -95,12 +87,13 @@ def _function_of(finding: Finding) -> Hashable:
 def importance(finding: Finding) -> tuple[int | str, ...]:
     """Return the sort key of a finding.
 
-    Damaged data goes first. Any user can provoke a race, but a crash must hit a small window by chance.
+    The evidence decides. Any user can provoke a race, but a crash must hit a small window by chance.
     """
     location = finding.diagnostic.location
     return (
         not finding.is_harmful,
-        finding.is_exception,
+        finding.evidence.rank if finding.evidence else len(Evidence),
+        not finding.is_listed,
         finding.scenario is Scenario.CRASH,
         finding.symptom.rank,
         finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt
@@ -109,6 +102,7 @@ def importance(finding: Finding) -> tuple[int | str, ...]:
         finding.subject,
         location.line if location else 0,
         finding.test,
+        location.function if location else "",
     )
 
 

@@ -38,8 +38,16 @@ class Coverage:
     """The number of dismissed outcomes, by rule and by endpoint."""
 
     @property
-    def dismissed_count(self) -> int:
-        return sum(count for counts in self.dismissed.values() for count in counts.values())
+    def shallow_phrase(self) -> str:
+        """A phrase for the searches that have ended before the usual depth, or an empty string."""
+        shallow = [each for each in self.explorations if each.has_polled or not any(_depth(each))]
+        races = [each for each in shallow if each.scenario is not Scenario.CRASH]
+        phrases = [
+            f"{counted(count, 'race')} only {depth}" for depth, count in Counter(map(_describe_depth, races)).items()
+        ]
+        if crashes := len(shallow) - len(races):
+            phrases.append(f"only some crash points of {counted(crashes, 'request')}")
+        return ", ".join(sorted(phrases))
 
     @property
     def endpoints_phrase(self) -> str:

@@ -9,7 +9,7 @@ from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.paths import relative_path
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Pair, Pairs
-from fencepost.web.reporting.causes import Cause, key_of
+from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.report import Report
 
@@ -28,7 +28,7 @@ def render(report: Report) -> str:
         "settings": dict(report.options.settings),
         "requests": results.requests,
         "findings": [
-            _finding(report, finding, cause) | {"cause": number}
+            _finding(report, finding) | {"cause": number}
             for number, cause in enumerate(report.causes, start=1)
             for finding in cause.findings
         ],
@@ -60,8 +60,8 @@ def is_report(text: str) -> bool:
     return isinstance(document, dict) and document.keys() >= _KEYS_OF_EVERY_RELEASE
 
 
-def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
-    file = report.regression_files.get(cause)
+def _finding(report: Report, finding: Finding) -> dict[str, Any]:
+    file = report.regression_file_of(finding)
     return {
         "symptom": finding.symptom.value,
         "scenario": finding.scenario.name.lower(),
@@ -77,6 +77,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
         "test": one_line(finding.test),
         "other_test": one_line(finding.other_test) or None,
         **_diagnostic(finding.diagnostic.printable()),
+        "notes": [one_line(note) for note in (*finding.background, *finding.diagnostic.notes)],
         "reproduce": one_line(report.rerun_command(finding)),
         "regression_test": relative_path(file.path) if file else None,
     }
@@ -94,7 +95,6 @@ def _diagnostic(diagnostic: Diagnostic) -> dict[str, Any]:
             for entry in diagnostic.timeline
         ],
         "difference": str(diagnostic.difference) if diagnostic.difference else None,
-        "notes": list(diagnostic.notes),
         "help": diagnostic.help,
     }
 

@@ -1,4 +1,4 @@
-"""Follows the examination from the main pytest process: it shows each finding as it comes, and the progress."""
+"""Follows the examination from the main pytest process: it shows the progress, and in a terminal each new finding."""
 
 import contextlib
 import threading
@@ -11,10 +11,13 @@ from fencepost.findings.layout import describe_location
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Await, BacklogStatus, Collect, Goal
 from fencepost.web.data.results import Results
-from fencepost.web.reporting.causes import key_of
+from fencepost.web.reporting.causes import function_of
 from fencepost.web.reporting.report import Report
 
 REDRAW_INTERVAL_S = 1.0
+FIRST_LOG_LINE_S = 30.0
+MAX_LOG_INTERVAL_S = 300.0
+"""Without a bar, the time between two lines of progress doubles up to this. Some CI services end a silent job."""
 
 
 class Monitor:
@@ -30,6 +33,7 @@ class Monitor:
         self._display = display
         self._report_on = report_on
         self._started = self._last_look = time.monotonic()
+        self._next_log_line_s = FIRST_LOG_LINE_S
         self._stages = 0
         self._found = ""
         self._terminal = threading.RLock()
@@ -93,24 +97,27 @@ class Monitor:
         for cause in report.failing:
             diagnostic = cause.worst.diagnostic
             place = f" ({describe_location(diagnostic.location)})" if diagnostic.location else ""
-            headlines[key_of(cause.worst, report.scope.root)] = f"{one_line(diagnostic.message)}{place}"
-        if self._display is not None:
+            headlines[function_of(cause.worst)] = f"{one_line(diagnostic.message)}{place}"
+        if self._display is not None and self._display.width:  # in a log, the report would only repeat them
             with self._terminal:
                 self._display.announce(headlines)
 
     def _show_progress(self, status: BacklogStatus, goal: Goal) -> None:
+        elapsed_s = time.monotonic() - self._started
+        if self._display is None or (not self._display.has_bar and elapsed_s < self._next_log_line_s):
+            return
+        self._next_log_line_s = elapsed_s + min(elapsed_s, MAX_LOG_INTERVAL_S)
         text = f"fencepost: examined {status.finished} of {counted(status.jobs, 'request')}"
         if goal is Goal.ROOM:
             text += " so far"
         if status.begun > status.finished:
             text += f", and {status.begun - status.finished} in part"
-        runs = sum(each.runs for endpoint in self.results.endpoints.values() for each in endpoint.explorations)
-        work = counted(runs, "run") if runs or status.begun else "the first needs a copy of the database"
-        text += f" ({work}, {time.monotonic() - self._started:.0f} s)"
+        if not status.begun:
+            text += "; the first needs a copy of the database"
+        text += f" ({elapsed_s:.0f} s)"
         fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
-        if self._display is not None:
-            with self._terminal:
-                self._display.show_progress(Progress(text, fraction, self._found))
+        with self._terminal:
+            self._display.show_progress(Progress(text, fraction, self._found))
 
     def _clear_progress(self) -> None:
         if self._display is not None:

@@ -8,17 +8,14 @@ from fencepost.base.text import one_line
 from fencepost.findings.headlines import Headline
 from fencepost.findings.paths import relative_path
 from fencepost.findings.templates import load_template
-from fencepost.web.reporting.causes import Group, fold
+from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
     describe_entry,
     describe_found,
     describe_settings,
-    diagnostic_of,
     dismissals_of,
-    member_label,
-    members_heading,
     place_of,
     remarks_of,
     rows_on_choices,
@@ -35,11 +32,11 @@ _HEAD_OF_EVERY_RELEASE = re.compile(
 )
 
 
-def headlines_of(groups: Sequence[Group], level: str) -> list[Headline]:
+def headlines_of(causes: Sequence[Cause], level: str) -> list[Headline]:
     headlines = []
-    for group in groups:
-        diagnostic = diagnostic_of(group)
-        headlines.append(Headline(level, diagnostic.message, group.worst.symptom, diagnostic.location))
+    for cause in causes:
+        diagnostic = cause.worst.diagnostic.printable()
+        headlines.append(Headline(level, diagnostic.message, cause.worst.symptom, diagnostic.location))
     return headlines
 
 
@@ -49,12 +46,8 @@ _TEMPLATE_FUNCTIONS = (
     describe_explorations,
     describe_found,
     describe_settings,
-    diagnostic_of,
     dismissals_of,
-    fold,
     headlines_of,
-    member_label,
-    members_heading,
     one_line,
     place_of,
     relative_path,

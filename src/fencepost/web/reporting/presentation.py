@@ -1,42 +1,24 @@
 """The words that the terminal, the page and the annotations share."""
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator
 
 from fencepost.base.text import counted, listed, one_line
 from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
-from fencepost.findings.diagnostics import Diagnostic
-from fencepost.findings.kinds import Kind
 from fencepost.findings.layout import Remark, describe_location, help_remark
+from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import Blocked
 from fencepost.web.data.results import Competition, Pairs
-from fencepost.web.reporting.causes import Cause, Group
+from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
 from fencepost.web.reporting.report import Report, abridged
 
-_FOLDED_MESSAGES = {
-    Kind.PARTIAL_WRITE: "are not atomic",
-    Kind.ORPHANED_EFFECT: "send something before they commit",
-    Kind.DUPLICATE_EFFECT: "repeat an effect after a crash",
-    Kind.LOST_EFFECT: "lose an effect in a crash",
-}
 
-
-def diagnostic_of(group: Group) -> Diagnostic:
-    diagnostic = group.worst.diagnostic.printable()
-    if not (group.shares_remedy and group.is_folded) or len(group.endpoints) == 1:
-        return diagnostic
-    predicate = _FOLDED_MESSAGES.get(diagnostic.kind, "need the same fix")
-    message = f"{len(group.endpoints):,} endpoints {predicate}; for example, {diagnostic.message}"
-    return replace(diagnostic, message=message)
-
-
-def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
-    finding = group.worst
-    notes = list(finding.diagnostic.notes)
-    if others := [name for name in group.causes[0].endpoints if name not in finding.endpoints]:
-        notes.append(f"this also happens with {abridged(others, verbose=verbose)}")
+def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool) -> list[Remark]:
+    """Return the remarks on one part of a cause."""
+    notes = [*(finding.background if verbose else ()), *finding.diagnostic.notes]
+    others = [name for name in cause.endpoints if name not in finding.endpoints]
+    if verbose and others and finding is cause.worst:
+        notes.append(f"this finding also concerns {listed(others)}")
     if entry := report.acceptance.entry_at(finding):
         if new := report.acceptance.newly_affected(finding):
             notes.append(f"what is accepted here affects {listed(entry.affects)}, but this affects {listed(new)}")
@@ -50,21 +32,24 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
     if report.options.strict and not finding.is_harmful:
         notes.append("--fencepost-strict treats notes as errors")
     remarks = [Remark("note", one_line(note)) for note in notes]
+    if verbose and finding.evidence:
+        remarks.insert(0, Remark("evidence", f"{finding.evidence.code} ({finding.evidence.value})"))
     return [*remarks, help_remark(finding.diagnostic)]
 
 
-def members_heading(group: Group) -> str:
-    return "the same fix applies to" if group.shares_remedy else "the same race also causes"
-
-
-def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str]:
-    """Return the two things that tell a cause from the others of its group."""
-    finding = cause.worst
-    if group.shares_remedy:
-        return one_line(abridged(cause.endpoints, verbose=verbose)), finding.symptom
-    others = [name for name in cause.endpoints if name not in finding.endpoints]
-    suffix = f" (also from {abridged(others, verbose=verbose)})" if others else ""
-    return finding.symptom, one_line(finding.subject + suffix)
+def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
+    """Name the further errors of a cause, in one remark for each advice that they need."""
+    errors = by_key(filter(report.is_error, cause.findings), report.scope.root)
+    worst, *others = (findings[0] for findings in errors.values())
+    names: dict[str, list[str]] = {}
+    for finding in others:
+        place = "" if function_of(finding) == function_of(worst) else f" at {place_of(finding)}"
+        name = f"{finding.symptom} of {finding.subject} in a {hazard_of(finding.scenario)}{place}"
+        names.setdefault(finding.diagnostic.help, []).append(name)
+    return [
+        Remark("also", abridged(each) if advice == worst.diagnostic.help else f"{abridged(each)}; {advice}")
+        for advice, each in names.items()
+    ]
 
 
 def advice_on_obstacles(report: Report) -> str:
@@ -92,22 +77,18 @@ def skipped_heading(competition: Competition) -> str:
     return f"no race {COMPETITION_NAMES[competition]}"
 
 
-def place_of(cause: Cause) -> str:
-    location = cause.worst.diagnostic.location
-    return describe_location(location) if location else ""
+def place_of(finding: Finding) -> str:
+    location = finding.diagnostic.location
+    return describe_location(location) if location else one_line(finding.endpoints[0])
 
 
 def describe_found(report: Report) -> str:
-    """Return a phrase such as "2 new findings, 1 accepted, 3 notes (2 server-error, 1 mail-twice)"."""
+    """Return a phrase such as "2 new findings, 1 accepted, 3 notes"."""
     parts = [counted(len(report.failing), "new finding") if report.failing else "no new findings"]
-    if len(report.groups) < len(report.failing):
-        parts[0] += f" (grouped into {counted(len(report.groups), 'error')})"
     if report.accepted:
         parts.append(f"{len(report.accepted):,} accepted{_remark_on_former_entries(report)}")
     if report.notes:
-        parts.append(f"{counted(len(report.notes), 'note')} ({_count_symptoms(report.notes)})")
-    if dismissed := report.coverage.dismissed_count:
-        parts.append(f"{counted(dismissed, 'outcome')} dismissed")
+        parts.append(counted(len(report.notes), "note"))
     return ", ".join(parts)
 
 
@@ -130,11 +111,6 @@ def _remark_on_former_entries(report: Report) -> str:
     if not count:
         return ""
     return f" ({count:,} only through a helper shared with another endpoint; --fencepost-accept tells them apart)"
-
-
-def _count_symptoms(causes: Sequence[Cause]) -> str:
-    counts = Counter(cause.worst.symptom for cause in causes)
-    return ", ".join(f"{counts[symptom]:,} {symptom}" for symptom in sorted(counts, key=lambda each: each.rank))
 
 
 def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:

@@ -9,7 +9,8 @@ from typing import Self
 from fencepost.base.text import printable_lines
 from fencepost.findings.accepted import Key, Sighting
 from fencepost.findings.reproducer_files import ReproducerFile, free_path, read_origins
-from fencepost.web.reporting.causes import Cause, key_of
+from fencepost.web.data.findings import Finding
+from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.reach import Reach
 
 PREFIX = "regression_"  # the next run of pytest must not collect these
@@ -24,8 +25,8 @@ class _Origin:
     sighting: Sighting
 
     @classmethod
-    def of(cls, cause: Cause, reach: Reach) -> Self:
-        return cls(key_of(cause.worst, reach.scope.root), reach.sighting_of([cause.worst]))
+    def of(cls, finding: Finding, reach: Reach) -> Self:
+        return cls(key_of(finding, reach.scope.root), reach.sighting_of([finding]))
 
     @classmethod
     def parse(cls, text: str) -> Self | None:
@@ -40,9 +41,9 @@ class _Origin:
         return json.dumps(astuple(self))
 
 
-def files_to_keep(causes: Iterable[Cause], directory: Path, reach: Reach) -> list[Path]:
+def files_to_keep(findings: Iterable[Finding], directory: Path, reach: Reach) -> list[Path]:
     """Return those of earlier runs whose finding this one has neither written a new test for, nor looked for."""
-    renewed = [_Origin.of(cause, reach) for cause in causes if cause.worst.regression_test]
+    renewed = [_Origin.of(finding, reach) for finding in findings]
 
     def is_obsolete(old: _Origin | None) -> bool:
         if old is None or any(map(reach.scope.is_gone, old.sighting.tests)):
@@ -55,16 +56,14 @@ def files_to_keep(causes: Iterable[Cause], directory: Path, reach: Reach) -> lis
 
 
 def regression_files(
-    causes: Iterable[Cause], directory: Path, reach: Reach, kept: Collection[Path]
-) -> dict[Cause, ReproducerFile]:
-    files: dict[Cause, ReproducerFile] = {}
-    for cause in causes:
-        finding = cause.worst
-        if finding.regression_test:
-            location = finding.diagnostic.location
-            name = location.function if location else finding.endpoints[0]
-            stem = f"{PREFIX}{name[:MAX_NAME_LENGTH]}_{finding.symptom}".lower()
-            path = free_path(directory, stem, files.values(), kept)
-            code = printable_lines([finding.regression_test.rstrip()])
-            files[cause] = ReproducerFile(path, code, _Origin.of(cause, reach).render())
+    findings: Iterable[Finding], directory: Path, reach: Reach, kept: Collection[Path]
+) -> dict[Key, ReproducerFile]:
+    files: dict[Key, ReproducerFile] = {}
+    for finding in findings:
+        location = finding.diagnostic.location
+        name = location.function if location else finding.endpoints[0]
+        stem = f"{PREFIX}{name[:MAX_NAME_LENGTH]}_{finding.symptom}".lower()
+        path = free_path(directory, stem, files.values(), kept)
+        origin = _Origin.of(finding, reach)
+        files[origin.key] = ReproducerFile(path, printable_lines([finding.regression_test.rstrip()]), origin.render())
     return files

@@ -7,7 +7,7 @@ from functools import cached_property
 from pathlib import Path
 
 from fencepost.base.text import counted, listed
-from fencepost.findings.accepted import PluginEntry
+from fencepost.findings.accepted import Key, PluginEntry
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.web.data.findings import Finding
@@ -15,7 +15,7 @@ from fencepost.web.data.obstacles import Tolerance, Unreached, WrongTypes
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
-from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
+from fencepost.web.reporting.causes import Cause, by_function, by_key, find_causes, key_of
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.reach import Effort, Reach, Scope
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
@@ -76,37 +76,37 @@ class Report:
     def coverage(self) -> Coverage:
         return coverage_of(self.results)
 
-    @cached_property
+    @property
     def causes(self) -> list[Cause]:
-        return [
-            Cause(sorted(cause.findings, key=lambda finding: not self.acceptance.newly_affected(finding)))
-            for cause in find_causes(self.results.findings)
-        ]
-
-    @cached_property
-    def accepted(self) -> list[Cause]:
-        return [cause for cause in self.causes if self.acceptance.accepts(cause.worst)]
+        return [*self.failing, *self.accepted, *self.notes]
 
     @cached_property
     def failing(self) -> list[Cause]:
-        return [cause for cause in self._new if cause.worst.is_harmful or self.options.strict]
+        """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new."""
+        return find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
+
+    @cached_property
+    def accepted(self) -> list[Cause]:
+        return find_causes(filter(self.acceptance.accepts, self.results.findings))
 
     @cached_property
     def notes(self) -> list[Cause]:
-        return [cause for cause in self._new if cause not in self.failing]
+        """The notes of each function that has no new error."""
+        return [cause for cause in by_function(self._new) if not self.is_error(cause.worst)]
+
+    def is_error(self, finding: Finding) -> bool:
+        return finding.is_harmful or self.options.strict
+
+    def regression_file_of(self, finding: Finding) -> ReproducerFile | None:
+        return self.regression_files.get(key_of(finding, self.scope.root))
 
     @cached_property
-    def groups(self) -> list[Group]:
-        """The groups of the causes that fail the run."""
-        return fold(self.failing)
-
-    @cached_property
-    def regression_files(self) -> dict[Cause, ReproducerFile]:
-        return regression_files(self.causes, self.options.directory, self.reach, self.kept_regression_files)
+    def regression_files(self) -> dict[Key, ReproducerFile]:
+        return regression_files(self._with_tests, self.options.directory, self.reach, self.kept_regression_files)
 
     @cached_property
     def kept_regression_files(self) -> list[Path]:
-        return files_to_keep(self.causes, self.options.directory, self.reach)
+        return files_to_keep(self._with_tests, self.options.directory, self.reach)
 
     @property
     def is_complete(self) -> bool:
@@ -165,9 +165,15 @@ class Report:
             command.append("--fencepost-strict" if self.options.strict else "-v")
         return shlex.join([*command, *tests])
 
+    @cached_property
+    def _new(self) -> list[Finding]:
+        return [finding for finding in self.results.findings if not self.acceptance.accepts(finding)]
+
     @property
-    def _new(self) -> list[Cause]:
-        return [cause for cause in self.causes if not self.acceptance.accepts(cause.worst)]
+    def _with_tests(self) -> list[Finding]:
+        """The first finding of each key that has a regression test."""
+        findings = [finding for cause in self.causes for finding in cause.findings if finding.regression_test]
+        return [first for first, *_ in by_key(findings, self.scope.root).values()]
 
     def _incomplete(self) -> str:
         if not self.scope.outcomes:

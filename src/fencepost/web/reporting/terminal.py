@@ -1,27 +1,28 @@
 """The section at the end of pytest's output."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from rich.text import Text
 
-from fencepost.base.text import one_line
+from fencepost.base.text import ELLIPSIS, one_line
 from fencepost.findings import styles
-from fencepost.findings.layout import INDENT, Level, Remark, diagnostic_lines, error_lines, heading_lines
+from fencepost.findings.diagnostics import Diagnostic, Entry, Role
+from fencepost.findings.layout import INDENT, Level, Remark, compact_lines, diagnostic_lines, error_lines, heading_lines
 from fencepost.findings.paths import relative_path
+from fencepost.web.data.findings import Finding
 from fencepost.web.reporting import page
-from fencepost.web.reporting.causes import Cause, Group, fold
+from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
     describe_entry,
     describe_found,
     describe_settings,
-    diagnostic_of,
     dismissals_of,
-    member_label,
-    members_heading,
     place_of,
     remarks_of,
+    remarks_on_other_parts,
     rows_on_choices,
     skipped_heading,
     unstaged_pairs,
@@ -29,7 +30,7 @@ from fencepost.web.reporting.presentation import (
 from fencepost.web.reporting.report import Report, abridged
 
 MAX_REASONS = 8
-MAX_COLUMN_WIDTH = 40
+MAX_TIMELINES = 3
 LABEL_WIDTH = len("examined: ")
 
 
@@ -48,13 +49,8 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
     problems = [error_lines(problem, width) for problem in report.problems]
     if report.breakdown:  # it qualifies all that follows
         yield problems.pop(0)
-    for group in report.groups:
-        yield _group_lines(report, group, Level.ERROR, width)
+    yield from _full_findings(report, width) if verbose else _short_findings(report, width)
     if verbose:
-        for group in fold(report.notes):
-            yield _group_lines(report, group, Level.WARNING, width)
-        for cause in report.accepted:
-            yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width, code=cause.worst.symptom)
         yield _reason_lines("dismissed:", dismissals_of(report), width, verbose=True)
         yield _examined_lines(report, width)
         for competition, reasons in coverage.skipped.items():
@@ -72,35 +68,62 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
     yield [line for lines in problems for line in lines]
 
 
-def _group_lines(report: Report, group: Group, level: Level, width: int | None) -> list[Text]:
-    remarks = remarks_of(report, group, verbose=report.options.verbose)
-    lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks, code=group.worst.symptom)
-    lines += _reproduction_lines(report, group.causes[0])
-    if group.is_folded:
-        lines += [Text(), *_member_lines(report, group)]
-    return lines
+def _short_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
+    """Yield a paragraph for each of the worst errors, one for all other errors, and one for the notes."""
+    for cause in report.failing[:MAX_TIMELINES]:
+        yield _short_lines(report, cause, width, has_timeline=True)
+    others = report.failing[MAX_TIMELINES:]
+    yield [line for cause in others for line in _short_lines(report, cause, width, has_timeline=False)]
+    yield [_note_line(cause.worst, width) for cause in report.notes if cause.worst.is_listed]
 
 
-def _reproduction_lines(report: Report, cause: Cause) -> list[Text]:
-    """Return the lines that say how to reproduce a cause. They are never wrapped, so that they can be copied."""
+def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timeline: bool) -> list[Text]:
+    finding = cause.worst
+    diagnostic = _with_timeline(finding, finding.short_timeline if has_timeline else ())
+    remarks = [*remarks_of(report, cause, finding, verbose=False), *remarks_on_other_parts(report, cause)]
+    lines = compact_lines(diagnostic, width=width, remarks=remarks, code=finding.symptom)
+    return lines + _reproduction_lines(report, finding, has_file=has_timeline)
+
+
+def _note_line(finding: Finding, width: int | None) -> Text:
+    label = Text(f"{Level.NOTE}[{finding.symptom}]: ", Level.NOTE.style)
+    line = Text.assemble(label, place_of(finding), ": ", one_line(finding.diagnostic.message))
+    if width and line.cell_len > width:
+        line.truncate(width - len(ELLIPSIS))
+        line.append(ELLIPSIS)
+    return line
+
+
+def _full_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
+    for cause in [*report.failing, *report.notes]:
+        level = Level.ERROR if report.is_error(cause.worst) else Level.NOTE
+        for finding in cause.parts:
+            lines = diagnostic_lines(
+                _with_timeline(finding, finding.diagnostic.timeline),
+                level if finding is cause.worst else Level.ALSO,
+                width=width,
+                remarks=remarks_of(report, cause, finding, verbose=True),
+                code=finding.symptom,
+            )
+            yield lines + _reproduction_lines(report, finding, has_file=True)
+    for cause in report.accepted:
+        yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width, code=cause.worst.symptom)
+
+
+def _with_timeline(finding: Finding, timeline: Sequence[Entry]) -> Diagnostic:
+    """Return the diagnostic with this timeline. The endpoints of a pair go into a legend, to leave room for the SQL."""
+    diagnostic = finding.diagnostic
+    if len(finding.endpoints) == 1 or not timeline:
+        return replace(diagnostic, timeline=timeline)
+    return replace(diagnostic, actors=["A", "B"], timeline=[Entry(Role.NOTE, "; ".join(diagnostic.actors)), *timeline])
+
+
+def _reproduction_lines(report: Report, finding: Finding, *, has_file: bool) -> list[Text]:
+    """Return the lines that say how to reproduce a finding. They are never wrapped, so that they can be copied."""
     lines = []
-    if file := report.regression_files.get(cause):
+    if has_file and (file := report.regression_file_of(finding)):
         lines += Remark("regression test", relative_path(file.path)).lines()
-    return lines + Remark("reproduce", report.rerun_command(cause.worst)).lines()
-
-
-def _member_lines(report: Report, group: Group) -> list[Text]:
-    verbose = report.options.verbose
-    hint = "" if verbose else " (-v shows their tests)"
-    lines = [Text.assemble(INDENT, (members_heading(group), styles.STRONG), hint, ":")]
-    labels = {cause: member_label(group, cause, verbose=verbose) for cause in group.causes[1:]}
-    widths = [min(max(map(len, column)), MAX_COLUMN_WIDTH) for column in zip(*labels.values(), strict=True)]
-    for cause, label in labels.items():
-        cells = [text.ljust(width) for text, width in zip(label, widths, strict=True)]
-        lines.append(Text(INDENT * 2 + "  ".join([*cells, place_of(cause)]).rstrip()))
-        if verbose:
-            lines += [Text.assemble(INDENT * 2, line) for line in _reproduction_lines(report, cause)]
-    return lines
+    return lines + Remark("reproduce", report.rerun_command(finding)).lines()
 
 
 def _examined_lines(report: Report, width: int | None) -> list[Text]:
@@ -133,10 +156,16 @@ def _labeled(label: Text, texts: Iterable[str], width: int | None) -> list[Text]
     return [line for text in texts for line in styles.hanging(label, one_line(text), width)]
 
 
-def _hint_at_details(report: Report) -> str:
-    if report.notes:
-        return f"; {page.FILE_NAME} or -v shows the notes"
-    return f"; {page.FILE_NAME} or -v says why" if report.coverage.dismissed else ""
+def _rows_on_depth(report: Report) -> Iterator[tuple[str, str]]:
+    """Yield the rows that say how far the search went. By default, only a search that was cut short gets one."""
+    coverage = report.coverage
+    if coverage.examined and report.options.verbose:
+        yield "explored", describe_explorations(coverage.explorations)
+        if coverage.skipped:
+            yield "skipped", coverage.skipped_phrase
+        yield "settings", describe_settings(report)
+    elif coverage.shallow_phrase:
+        yield "explored", coverage.shallow_phrase
 
 
 def _closing_lines(report: Report, width: int | None) -> list[Text]:
@@ -145,19 +174,13 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
 
     options, coverage = report.options, report.coverage
     lines = row("examined", coverage.endpoints_phrase)
-    for label, text in rows_on_choices(report):
+    for label, text in (*rows_on_choices(report), *_rows_on_depth(report)):
         lines += row(label, text)
     if coverage.examined:
-        hint = "" if options.verbose else _hint_at_details(report)
-        lines += row("explored", describe_explorations(coverage.explorations))
-        if coverage.skipped:
-            lines += row(
-                "skipped", coverage.skipped_phrase + ("" if options.verbose else f"; {page.FILE_NAME} or -v says why")
-            )
-        lines += row("settings", describe_settings(report))
-        lines += row("found", describe_found(report) + hint, styles.BAD if report.failing else "")
+        lines += row("found", describe_found(report), styles.BAD if report.failing else "")
     if coverage.examined and not report.errors:
-        lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME)))
+        hint = "" if options.verbose else " (or -v) has details"
+        lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME) + hint))
     if report.update:
         lines += row("accepted", report.update)
     elif report.can_accept_endpoints:

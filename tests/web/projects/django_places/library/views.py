@@ -98,7 +98,7 @@ def locks_nothing(request):
 def issues_card(request):
     if not Reader.objects.filter(name="").update(name="member"):
         return HttpResponse(status=409)
-    return store(Card(reader=Reader.objects.get()))
+    return store(Card(reader=Reader.objects.get(), name=request.POST["name"]))
 
 
 class ShelfSerializer(ModelSerializer):
@@ -150,8 +150,8 @@ VIEWS = {
             locks_nothing,
             issues_card,
             through_fake,
-            careful,
             careless,
+            careful,
         )
     },
 }
