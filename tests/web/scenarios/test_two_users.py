@@ -62,7 +62,7 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     ]
     for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>", "POST /right/host/<uuid:user_id>"):
         assert "two_users" in scenarios(outcome, endpoint)
-    assert outcome.obstacles("POST /right/adopt") == [
-        "was not tried with two users, because a copy of the test's user gets the response 403 instead of 200"
-    ]
+    assert outcome.obstacles("POST /right/adopt") == ["was not tried with two users"]
+    reason = "a copy of the test's user gets the response 403 instead of 200"
+    assert "POST /right/adopt" in outcome.report["skipped"]["two_users"][reason]
     assert "7 passed" in outcome.output

@@ -170,7 +170,8 @@ class Examination:
             if contention.scarcity is None:
                 worklist.skip(contention, str(reason))
             if not contention.is_guess:
-                self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
+                self._result_of(part).skips.add(Skip(Competition.TWO_USERS, str(reason)))
+                self._add_obstacle(part, NotExamined("was not tried with two users"))
 
     def _race(
         self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario

@@ -78,7 +78,8 @@ class RegressionTestWriter:
             write(source)
             return replace(finding, regression_test=source.text())
         except NoInvariant:
-            reason = "no simple query or count tells its outcome from a correct one"
+            note = "this has no regression test, because no simple query or count tells its outcome from a correct one"
+            return replace(finding, background=[*finding.background, note])
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its test
             reason = f"writing that test has failed ({error_text(error)})"
             testbed.seed.restore(testbed.seed.contents)
