@@ -85,9 +85,9 @@ class Checkpoint:
         self.is_open = False
 
 
-def member_with(endpoint, footprint, *, is_partner=False):
+def member_with(endpoint, footprint, *, is_partner=False, memory_bytes=0):
     recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner)
-    return Member(recording, Checkpoint(), memory_bytes=0, is_other_payload=False, footprint=footprint)
+    return Member(recording, Checkpoint(), memory_bytes, is_other_payload=False, footprint=footprint)
 
 
 def chosen_by(pool, members):
@@ -125,6 +125,14 @@ def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
     assert len(set(chosen)) == len(chosen) <= limit
     assert sorted([*chosen, *pool.left_out]) == sorted(conflicting)
     assert not any(member.checkpoint.is_open for member in members)
+
+
+@pytest.mark.unit
+def test_the_choice_does_not_depend_on_the_size_of_the_test_process():
+    footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
+    footprints = [footprint, *[Footprint()] * 20, footprint]
+    members = [member_with(str(number), each, memory_bytes=2**30) for number, each in enumerate(footprints)]
+    assert chosen_by(Pool(None), members) == [("0", "21")]
 
 
 @pytest.mark.unit

@@ -8,8 +8,8 @@ Invariants
 - A job stays with the examiner that has begun it, which has its testbed.
 - Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
-- Pairs from different tests are jobs too. The ``Pool`` chooses them, and has its own bound on memory.
-- Which jobs are examined, and how, does not depend on any timing, unless the time that the user allows runs out.
+- Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
+- Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
 - From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
 """
 

@@ -10,7 +10,7 @@ A line that saves a whole row conflicts with every other writer of that table, a
 
 Invariants
 ----------
-- The choice depends only on the order in which the requests are added, and on their sizes in memory.
+- The choice depends only on the order in which the requests are added.
 - Two endpoints are paired at most once.
 - Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
 - Each pair with a conflict is chosen, or is counted in ``left_out``, or is another one of the same saving line.
@@ -36,12 +36,11 @@ from fencepost.web.data.results import Pair, pair_of
 MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
 """How many requests add one pair to the default budget of ``MIN_PAIRS``. A pair costs about as much as a request."""
-MAX_MEMBERS = 48
-"""The size of the pool. Each member is a process and a socket; with the backlog, they stay below the usual limits."""
-MIN_MEMBERS = 8
-"""How many members stay even if they exceed the bound on memory, or a large application would get no pairs."""
-MAX_MEMORY_BYTES = 4 * 2**30
-"""The most memory for the members. It includes the pages that a checkpoint still shares with its test."""
+MAX_MEMBERS = 32
+"""The size of the pool. It is a count, since the size of a process differs from one run to the next.
+
+Each member is an idle fork, which takes only the pages that its test process has changed since.
+"""
 
 
 @dataclass(eq=False)
@@ -52,6 +51,7 @@ class Member:
     checkpoint: Channel
     """The channel to the checkpoint itself, from which each pair gets a new branch."""
     memory_bytes: int
+    """The size for ``Job.memory_bytes``. It may make the tests wait, but has no part in any choice."""
     is_other_payload: bool
     footprint: Footprint | None = None
     """Its footprint, once a replay has run."""
@@ -112,7 +112,7 @@ class Pool:
         self._members[member] = entry
         if not member.is_other_payload:
             self._requests += 1
-        while self._is_overfull():
+        if len(self._members) > MAX_MEMBERS:
             oldest = next(iter(self._members))
             yield from self._take([each for each in self._best() if oldest in each[0]])
             self._remove(oldest)
@@ -122,10 +122,6 @@ class Pool:
         yield from self._take(self._best())
         for member in list(self._members):
             self._remove(member)
-
-    def _is_overfull(self) -> bool:
-        is_large = sum(member.memory_bytes for member in self._members) > MAX_MEMORY_BYTES
-        return len(self._members) > (MIN_MEMBERS if is_large else MAX_MEMBERS)
 
     def _best(self) -> list[tuple[Choice, Conflict]]:
         """Return as many pairs as are left of the budget, each with the conflict for which it is chosen."""
