@@ -1,7 +1,7 @@
 """What is recorded about a unit of work that a test has run. All of it can be pickled."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, NamedTuple
@@ -100,9 +100,14 @@ class RecordedUnit:
     snapshot: Snapshot
     written_tables: frozenset[str] = frozenset()
     """The tables of the snapshot that its statements write, apart from sessions."""
+    used_tables: frozenset[str] = frozenset()
+    """The tables that its statements read or write, in lower case."""
     redis_keys: InitialKeys = field(default_factory=dict)
     """The keys that it has used on a real server. A checkpoint has those of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
     """The names of the invariants that apply to its test."""
     is_partner: bool = False
     """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""
+
+    def used_among(self, tables: Iterable[str]) -> set[str]:
+        return {table for table in tables if table.lower() in self.used_tables}

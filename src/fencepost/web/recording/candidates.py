@@ -48,7 +48,7 @@ class Candidate:
     def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
         """Return whether a later request may show harm. The examiner repeats the request itself in any case."""
         endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
-        depends = any(use.table in trace.used_tables for use in self.trace.writes)
+        depends = any(use.table.lower() in trace.used_tables for use in self.trace.writes)
         return depends and endpoint not in endpoints and len(self.followers) < MAX_FOLLOWERS
 
 

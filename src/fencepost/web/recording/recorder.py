@@ -242,7 +242,12 @@ class Recorder:
             return False
         for leader in leaders:
             recording = replace(
-                leader.recording, kind=request.kind, endpoint=endpoint, code=outcome.code, redis_keys=trace.redis_keys
+                leader.recording,
+                kind=request.kind,
+                endpoint=endpoint,
+                code=outcome.code,
+                used_tables=trace.used_tables,
+                redis_keys=trace.redis_keys,
             )
             leader.followers.append(Follower(recording, checkpoint))
         return True

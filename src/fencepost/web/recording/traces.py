@@ -65,8 +65,8 @@ class RequestTrace:
         return {use for use in self._uses if use.table in written}
 
     @property
-    def used_tables(self) -> set[str]:
-        return {use.table for use in self._uses}
+    def used_tables(self) -> frozenset[str]:
+        return frozenset(use.table.lower() for use in self._uses)
 
     @property
     def updated_tables(self) -> set[str]:

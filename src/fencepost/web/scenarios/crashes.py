@@ -2,6 +2,7 @@
 
 from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Self
 
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import SESSION_TABLES
@@ -11,9 +12,9 @@ from fencepost.web.data.units import Retry
 from fencepost.web.execution.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.replay.messages import Effect, EffectKind
-from fencepost.web.scenarios.followers import Followers
+from fencepost.web.scenarios.followers import Followers, Incident
 from fencepost.web.triage.crashes import CrashRuns, judge_crash
-from fencepost.web.triage.harm import Harm, as_broken
+from fencepost.web.triage.harm import Harm
 
 LEASE_S = 3600
 """How long a client waits for its retry. What a crashed request has reserved may be freed by a timeout."""
@@ -34,6 +35,15 @@ class HarmfulCrash:
     """The request without a crash and then a follower, if that follower fails as the third actor of ``run``."""
     complaint: str = ""
     """What the invariant did that is broken, if any."""
+
+    @property
+    def incident(self) -> Incident:
+        correct = correct_after_crash(ActorPart(self.parts[0].replayer))
+        return Incident(self.harm, self.run.testbed, self.parts, (), correct)
+
+    def with_final_rank(self) -> Self:
+        """Return the crash with the rank that the user has chosen."""
+        return replace(self, harm=self.harm.as_configured(self.run.testbed.declarations))
 
 
 def explore_crashes(
@@ -56,8 +66,7 @@ def explore_crashes(
                 found.setdefault(_kind_of(crash.harm), crash)
             crashes += 1
     is_complete = len(points) <= budget and not testbed.obstacles
-    harmful = [_with_follower(crash, followers) for crash in found.values()]
-    harmful = [replace(crash, harm=crash.harm.as_configured(testbed.declarations)) for crash in harmful]
+    harmful = [_with_followers(crash, followers).with_final_rank() for crash in found.values()]
     return harmful, Exploration(Scenario.CRASH, crashes, is_complete)
 
 
@@ -131,13 +140,8 @@ def _retry(
     return HarmfulCrash(judgment, runs.retried, once, twice, (crashing, retry), complaint=complaint)
 
 
-def _with_follower(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
-    harm = crash.harm
-    if harm.is_error or not (harm.extra or harm.missing):
-        return crash
-    part = ActorPart(crash.parts[0].replayer)
-    failure = followers.broken_by(crash.run.testbed, crash.parts, (), correct_after_crash(part))
-    if failure is None:
-        return crash
-    harm = replace(as_broken(harm, crash.run), follower=failure.endpoint)
-    return replace(crash, harm=harm, run=failure.run, reference=failure.reference)
+def _with_followers(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
+    judgment = followers.judge(crash.incident)
+    if isinstance(judgment, Harm):
+        return replace(crash, harm=judgment)
+    return replace(crash, harm=judgment.harm, run=judgment.run, reference=judgment.reference)

@@ -21,10 +21,11 @@ from fencepost.web.data.options import Budget
 from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.data.results import Exploration
 from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import Ending, Retry
 from fencepost.web.execution.actors import CACHE_REGION, ActorPart
 from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
-from fencepost.web.scenarios.followers import Followers
+from fencepost.web.scenarios.followers import Followers, Incident
 from fencepost.web.triage.baseline import Baseline, usual_answer
 from fencepost.web.triage.harm import Harm, as_broken, is_broken
 from fencepost.web.triage.races import judge_race
@@ -40,6 +41,16 @@ class HarmfulRace:
     baseline: Baseline
     reference: RequestRun | None = None
     """The same three requests without a race, if an endpoint is broken."""
+
+    @property
+    def incident(self) -> Incident:
+        """The race without a later request. A request that was refused in it may count as not having run."""
+        first, second = parts = self.baseline.parts
+        correct: list[tuple[ActorPart, ...]] = [(first, second), (second, first)]
+        if not all(self.baseline.accepted(self.run)):
+            correct += [(first,), (second,)]
+        schedule = tuple(actor for actor in self.run.execution.schedule if actor < len(parts))
+        return Incident(self.harm, self.run.testbed, parts, schedule, list(dict.fromkeys(correct)))
 
     def with_final_rank(self) -> Self:
         """Return the race with the rank that the user has chosen, or as a note if a lock was mocked."""
@@ -271,10 +282,13 @@ class RequestRace:
         race = replace(race, harm=harm)
         if harm.invariant or not (harm.extra or harm.missing):
             return race
-        race = self._with_later_request(race)
-        return race if race.harm.is_damage else self._with_follower(race)
+        for experiment in (self._with_repeat, self._with_retry, self._with_followers):
+            race = experiment(race)
+            if race.harm != harm:
+                break
+        return race
 
-    def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
+    def _with_repeat(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
         first, second = self._parts
         afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)
@@ -287,17 +301,33 @@ class RequestRace:
             return race
         return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
 
-    def _with_follower(self, race: HarmfulRace) -> HarmfulRace:
-        first, second = self._parts
-        correct = [[first, second], [second, first]]
-        if not all(race.baseline.accepted(race.run)):
-            correct += [[first], [second]]
-        distinct = list(dict.fromkeys(map(tuple, correct)))
-        failure = self._followers.broken_by(self.testbed, self._parts, race.run.execution.schedule, distinct)
-        if failure is None:
-            return race
-        harm = replace(as_broken(race.harm, race.run), follower=failure.endpoint)
-        return replace(race, harm=harm, run=failure.run, reference=failure.reference)
+    def _with_retry(self, race: HarmfulRace) -> HarmfulRace:
+        """Let a request try again that was told of its failure. That may repair the rows, or fail because of them."""
+        baseline = race.baseline
+        for actor, loser in enumerate(self._parts):
+            response = race.run.results[actor].response
+            if baseline.accepted(race.run)[actor] or response is None or response.ending is Ending.ACCEPTED:
+                continue
+            if loser.replayer.recording.delivery.retry not in (Retry.BY_USER, Retry.AFTER_EXCEPTION):
+                continue
+            with self.testbed.ignoring_obstacle(self._parts):
+                if race.incident.is_repaired_by(loser):
+                    return replace(race, harm=race.harm.as_note(Rule.REPAIRED))
+                if race.harm.is_damage or not all(baseline.accepted(run)[actor] for run in baseline.serial):
+                    continue
+                retried = race.incident.run(loser)
+                if not baseline.answers[actor].is_given_by(retried.results[-1]):
+                    recording = loser.replayer.recording
+                    harm = replace(race.harm, follower=recording.endpoint, follower_test=recording.test)
+                    reference = self.testbed.run(self._parts[1 - actor], loser)
+                    return replace(race, harm=as_broken(harm, race.run), run=retried, reference=reference)
+        return race
+
+    def _with_followers(self, race: HarmfulRace) -> HarmfulRace:
+        judgment = self._followers.judge(race.incident)
+        if isinstance(judgment, Harm):
+            return replace(race, harm=judgment)
+        return replace(race, harm=judgment.harm, run=judgment.run, reference=judgment.reference)
 
     def _is_guarded_by_session(self, baseline: Baseline) -> bool:
         """Return whether a serial repeat is refused only because the first request has changed the session.

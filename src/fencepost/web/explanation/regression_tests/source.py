@@ -112,7 +112,7 @@ class Source:
 
     def text(self) -> str:
         finding = self._finding
-        marker = [repr(test) for test in finding.tests]
+        marker = [repr(test) for test in (finding.test, finding.other_test) if test]  # the check needs no follower
         secrets = [name for name, value in self._settings.items() if is_secret(name, value)]
         if settings := {name: value for name, value in self._settings.items() if name not in secrets}:
             marker.append(f"settings={settings!r}")
