@@ -2,15 +2,19 @@
 
 import contextlib
 import random
+from dataclasses import replace
+from itertools import permutations
+from unittest import mock
 
 import pytest
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState
+from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
 from fencepost.web.service import backlog as backlogs
+from fencepost.web.service import readers
 from fencepost.web.service.backlog import CUT_SHORT, NOT_REACHED, PASSED_OVER, Backlog
 from fencepost.web.service.deduplication import MAX_ATTEMPTS
 
@@ -138,3 +142,66 @@ def test_out_of_time_nobody_waits_and_the_job_that_has_had_most_makes_room(monke
     results = backlog.results()
     assert obstacles(results) == {"a": [CUT_SHORT], "c": [NOT_REACHED]}
     assert (results.unfinished, results.is_out_of_time) == (2, True)
+
+
+def offer(backlog, endpoint, tables):
+    """Return the checkpoint of a new reader."""
+    checkpoint = mock.Mock()
+    backlog.add_reader(replace(job_for(endpoint).requests[0], used_tables=frozenset(tables)), checkpoint)
+    return checkpoint
+
+
+def note_of(name):
+    """Return a note about the table that the name of its endpoint begins with."""
+    return OpenNote(
+        has_right_row_count=False,
+        cause=(name[0],),
+        requests=(("", name, 1),),
+        index=0,
+        tables=frozenset(name[0]),
+        asked=frozenset(),
+    )
+
+
+def reviews_of(backlog):
+    """Run the jobs, each with a note, and return the readers that they get."""
+    reviews = {}
+    while not is_reached(backlog, Goal.END):
+        taken = backlog.take(0)
+        name = taken.job.endpoint
+        if taken.review:
+            reviews[name] = [reader.endpoint for reader in taken.review.readers]
+        backlog.put_back(taken, JobState(is_examined=True, is_finished=name in reviews, open_notes=[note_of(name)]))
+    return reviews
+
+
+@pytest.mark.parametrize("names", list(permutations(["a1", "a2", "b1", "c1"])), ids="".join)
+def test_the_same_notes_get_readers_in_whichever_order_they_are_found(names, monkeypatch):
+    monkeypatch.setattr(readers, "MAX_NOTES", 2)
+    backlog = Backlog(Options())
+    for name in names:
+        submit(backlog, name)
+    offer(backlog, "all", "abc")
+    offer(backlog, "only b", "b")
+    backlog.note_end_of_tests()
+    assert reviews_of(backlog) == {"a1": ["all"], "a2": [], "b1": ["all", "only b"], "c1": []}
+
+
+def test_a_job_that_waits_for_readers_holds_up_no_test_but_is_unfinished(monkeypatch):
+    monkeypatch.setattr(backlogs, "MAX_JOBS", 2)
+    backlog = Backlog(Options())
+    for name in "ab":
+        submit(backlog, name)
+        backlog.put_back(backlog.take(0), JobState(is_examined=True, open_notes=[note_of(name)]))
+    assert is_reached(backlog, Goal.ROOM)
+    assert backlog.results().unfinished == 2
+    offer(backlog, "late", "a")
+    backlog.note_end_of_tests()
+    assert reviews_of(backlog) == {"a": ["late"], "b": []}
+
+
+def test_the_only_reader_of_a_table_displaces_a_redundant_one(monkeypatch):
+    monkeypatch.setattr(readers, "MAX_READERS", 2)
+    backlog = Backlog(Options())
+    checkpoints = [offer(backlog, *each) for each in [("x", "a"), ("x", "a"), ("y", "a"), ("z", "ab")]]
+    assert [checkpoint.close.called for checkpoint in checkpoints] == [False, True, True, False]

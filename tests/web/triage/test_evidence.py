@@ -1,4 +1,6 @@
-"""A later request of the test, or an invariant of the user's, decides that an outcome is an error."""
+"""A later request, or an invariant of the user's, decides that an outcome is an error."""
+
+import pytest
 
 DJANGO_INVARIANTS = """
 import fencepost
@@ -69,6 +71,41 @@ def test_a_note_becomes_an_error_if_a_later_request_of_the_test_breaks(project):
     desk.keep_regression_tests(looking)
     messages, passed = desk.run_regression_tests()
     assert (len(messages), passed) == (3, 0)
+
+
+def test_a_retry_or_a_request_of_any_test_tells_look_alike_races_apart(project):
+    outcome = project("django_followers").run()
+    races = {
+        each["endpoints"][0].split("/")[1]: each
+        for each in outcome.report["findings"]
+        if each["scenario"] in ("double_submit", "two_users")
+    }
+    assert {view: (race["rule"], race["symptom"]) for view, race in races.items()} == {
+        "book": ("harm", "broken-from-then-on"),
+        "light": ("harm", "broken-from-then-on"),
+        "sweep": ("log", "duplicate-rows"),
+        "order_juice": ("harm", "lost-update"),
+        "order_tea": ("repaired", "lost-update"),
+        "join": ("harm", "broken-from-then-on"),
+        "enroll": ("repaired", "half-done"),
+    }
+    assert races["light"]["difference"] == "GET /show_bill/<int:pk> reports due 10; a run without the race gives 5"
+    assert races["book"]["reproduce"].endswith("'test_club.py::test_writing[book]' test_club.py::test_earlier_reader")
+    assert not any(endpoint["obstacles"] for endpoint in outcome.report["endpoints"].values())
+
+
+@pytest.mark.slow
+def test_the_finding_of_a_reader_in_another_worker_can_be_accepted_and_fixed(project):
+    club = project("django_followers")
+    club.keep_regression_tests(club.run("-n2", "-k", "earlier_reader or book", "--fencepost-accept"))
+    accepted = club.directory / "fencepost-accepted.toml"
+    assert "broken-from-then-on" in accepted.read_text()
+    club.run("test_club.py::test_writing[book]", "--fencepost-accept")
+    assert "broken-from-then-on" in accepted.read_text()
+
+    assert club.run_regression_tests() == (["bookinglog_count is 2, not 1"], 0)
+    club.edit([("club/views.py", "Court.objects.get(", "Court.objects.select_for_update().get(")])
+    assert club.run_regression_tests() == ([], 1)
 
 
 def test_an_invariant_is_checked_after_races_and_crashes_wherever_it_holds_without_them(project):

@@ -1,6 +1,6 @@
 """The messages to the service that examines requests, and from there to an examiner. Each gets a reply."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
@@ -87,6 +87,38 @@ class Job:
         return self.requests[0].endpoint
 
 
+@dataclass(frozen=True)
+class OfferReader:
+    """Offers a request that may show harm in any job; see ``scenarios/readers.py``. Its checkpoint is attached."""
+
+    recording: RecordedUnit
+
+
+@dataclass(frozen=True, order=True, kw_only=True)
+class OpenNote:
+    """A note with wrong rows, which a reader may turn into an error. The most promising one is the least."""
+
+    has_right_row_count: bool
+    cause: tuple[str, ...]
+    """A key that is equal for repeats of the note."""
+    requests: tuple[tuple[str, str, int], ...]
+    """The test, the endpoint and the ordinal of each actor. Unlike the number of a job, they are repeatable."""
+    index: int
+    """Its index among the findings of its job."""
+    tables: frozenset[str] = field(compare=False)
+    asked: frozenset[str] = field(compare=False)
+    """The endpoints that have followed it already."""
+
+
+@dataclass(frozen=True)
+class Review:
+    """The last stage of a job with open notes. A channel to a branch of each reader is attached."""
+
+    readers: Sequence[RecordedUnit] = ()
+    endpoints: Mapping[OpenNote, Sequence[str]] = field(default_factory=dict)
+    """The endpoints of the readers to ask about each note."""
+
+
 class Goal(Enum):
     """The state of the backlog that a process waits for."""
 
@@ -134,7 +166,8 @@ class Advance:
 
     number: int
     job: Job | None = None
-    """The job itself. Like the attached channels, it is sent only for the first stage."""
+    """The job itself. Like the channels to its checkpoints, it is sent only for the first stage."""
+    review: Review = field(default_factory=Review)
 
 
 @dataclass(frozen=True)
@@ -154,6 +187,8 @@ class JobState:
     """Whether the first stage has succeeded. If not, another job with the same features takes its place."""
     is_finished: bool = False
     footprint: Footprint | None = None
+    open_notes: Sequence[OpenNote] = ()
+    """The notes for its ``Review``, once that is the only stage left."""
 
     def fail(self, job: Job, obstacle: NotExamined) -> None:
         """End the job, and record the obstacle unless the run can do without this job."""

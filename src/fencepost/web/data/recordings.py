@@ -81,7 +81,7 @@ class Snapshot:
 
 @dataclass(frozen=True, kw_only=True)
 class RecordedUnit:
-    """A ``Unit`` that a test has run, and that has written to the database."""
+    """A ``Unit`` that a test has run, and that has written to the database or is a reader."""
 
     kind: UnitKind = UnitKind.REQUEST
     endpoint: str

@@ -5,18 +5,21 @@ never ends within the context of a testbed.
 """
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.participant import STALL_TIMEOUT_S
-from fencepost.web.data.findings import Scenario
+from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import Footprint
+from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
 from fencepost.web.data.units import Retry, UnitKind
+from fencepost.web.examiner.notes import HarmfulT, Note, is_open
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import (
@@ -41,6 +44,7 @@ from fencepost.web.scenarios.followers import Followers
 from fencepost.web.scenarios.pairs.staging import staged
 from fencepost.web.scenarios.pairs.survey import footprint_of
 from fencepost.web.scenarios.races import HarmfulRace, RequestRace
+from fencepost.web.scenarios.readers import Reader
 from fencepost.web.scenarios.rivals.contentions import Contention, UnfitContention, prepared_contention
 from fencepost.web.scenarios.rivals.worklist import Worklist
 
@@ -54,6 +58,7 @@ class Examination:
     def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
         self.footprint: Footprint | None = None
         """The footprint of the request, once its first stage has ended."""
+        self.open_notes: dict[OpenNote, Note[Any]] = {}
         self._copy = copy
         self._options = options
         self._results = results
@@ -114,6 +119,16 @@ class Examination:
             examined = next(part for part in pair.parts if not part.replayer.recording.is_partner)
             self._report(self._explore(race, examined), race.scenario, participants)
         self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
+
+    def review(self, review: Review, replayers: Sequence[Replayer]) -> None:
+        """Ask the readers about the open notes, and replace each finding of which one shows the harm."""
+        readers = {
+            each.recording.endpoint: Reader(each, self._copy, self._options.declarations, self._followers.prepare)
+            for each in replayers
+        }
+        for note, endpoints in review.endpoints.items():
+            asked = [readers[endpoint] for endpoint in endpoints]
+            self._results.findings[note.index] = self.open_notes[note].judged_by(asked, self._copy)
 
     def _result_of(self, part: ActorPart) -> EndpointResult:
         return self._results.endpoint(part.replayer.recording.endpoint)
@@ -194,13 +209,24 @@ class Examination:
             self._add_obstacle(part, as_obstacle(testbed.obstacles.pop(0)))
 
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
-        for race in races:
+        def explain(race: HarmfulRace) -> Finding:
             finding = explain_race(race, scenario, participants.parts)
             if participants.contention:
                 finding = with_notes_on_contention(finding, participants.contention)
             if participants.is_aligned:
                 finding = with_note_on_rows(finding, participants.parts, participants.origin)
-            self._results.findings.append(self._tests.for_race(finding, race, participants))
+            return self._tests.for_race(finding, race, participants)
+
+        self._add_findings(races, explain)
+
+    def _add_findings(self, found: Sequence[HarmfulT], explain: Callable[[HarmfulT], Finding]) -> None:
+        findings = self._results.findings
+        for harmful in found:
+            finding = explain(harmful)
+            if is_open(harmful.harm):
+                note = Note(harmful, finding, explain)
+                self.open_notes[note.summary(len(findings), self._followers)] = note
+            findings.append(finding)
 
     def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording
@@ -211,7 +237,7 @@ class Examination:
             return
         found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total, self._followers)
         self._add_exploration(testbed, part, exploration)
-        self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
+        self._add_findings(found, lambda crash: self._tests.for_crash(explain_crash(crash, recording), crash))
 
     def _start_early(self, part: ActorPart, once: RequestRun, task: EarlyTask) -> None:
         testbed = once.testbed

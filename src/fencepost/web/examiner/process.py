@@ -4,7 +4,7 @@ import contextlib
 import signal
 import sys
 import tempfile
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Abandon, Advance, Job, JobState
+from fencepost.web.data.jobs import Advance, Job, JobState, Review
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import add_secret_settings
@@ -26,6 +26,9 @@ from fencepost.web.examiner.examination import Examination, as_obstacle
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.scenarios.followers import Followers
+
+_Stages = Generator[JobState, tuple[Review, Sequence[Channel]]]
+"""A job that yields its state after each stage. It is sent what has come with the ``Advance`` for the next one."""
 
 
 @dataclass(frozen=True)
@@ -40,20 +43,21 @@ class Examiner:
         """Answer the messages of the service. Raise ``EOFError`` when the channel is closed."""
         add_secret(self.server.url.password)
         add_secret_settings(self.options.settings)
-        jobs: dict[int, Generator[JobState]] = {}
+        jobs: dict[int, _Stages] = {}
         with contextlib.closing(Copies(self.server, self.directory)) as copies:
             while True:
                 message, checkpoints = channel.receive_with_attachments()
                 state = None
                 if isinstance(message, Advance) and message.job is not None:
                     jobs[message.number] = self.examine(message.job, checkpoints, copies)
-                if message.number in jobs:
-                    state = None if isinstance(message, Abandon) else next(jobs[message.number])
-                    if state is None or state.is_finished:
-                        jobs.pop(message.number).close()
+                    state = next(jobs[message.number])
+                elif isinstance(message, Advance) and message.number in jobs:
+                    state = jobs[message.number].send((message.review, checkpoints))
+                if message.number in jobs and (state is None or state.is_finished):
+                    jobs.pop(message.number).close()
                 channel.send(state)
 
-    def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> Generator[JobState]:
+    def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> _Stages:
         """Examine a job, and yield its state after each stage. Closing the generator ends the checkpoints."""
         state = JobState()
         replayers = [Replayer(*each) for each in zip([*job.requests, *job.followers], checkpoints, strict=True)]
@@ -63,14 +67,13 @@ class Examiner:
             for replayer in replayers:
                 resources.callback(replayer.close)
             try:
-                for _ in self._stages(job, replayers, Workspace(copies, scratch, self.options), state):
-                    yield self._for_report(state, job)
+                yield from self._stages(job, replayers, Workspace(copies, scratch, self.options), state)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
                 state.fail(job, as_obstacle(error))
         state.is_finished = True
         yield self._for_report(state, job)
 
-    def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
+    def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> _Stages:
         first, *others = replayers[: len(job.requests)]
         copy = workspace.copy_for(first)
         state.results.caveats.update(copy.caveats, kernel.caveats())
@@ -81,15 +84,28 @@ class Examiner:
         if others:
             examination.examine_pair(first, *others)
             state.is_examined = True
-            return
-        if job.is_survey:
+        elif job.is_survey:  # it does not count as examined, so that a few more payloads get a turn
             state.footprint = examination.survey(first)
-            return  # it does not count as examined, so that a few more payloads get a turn
-        for _ in examination.examine(first):
-            state.is_examined = True
-            state.footprint = examination.footprint
-            yield
-            workspace.copy_for(first)  # another job may have chosen another isolation level
+        else:
+            for _ in examination.examine(first):
+                state.is_examined = True
+                state.footprint = examination.footprint
+                yield self._for_report(state, job)
+                workspace.copy_for(first)  # another job may have chosen another isolation level
+        if not examination.open_notes:
+            return
+
+        for follower in followers.replayers:  # the job may now wait for as long as the tests run
+            follower.close()
+        state.open_notes = list(examination.open_notes)
+        review, checkpoints = yield self._for_report(state, job)
+        readers = [Replayer(*each) for each in zip(review.readers, checkpoints, strict=True)]
+        try:
+            workspace.copy_for(first)
+            examination.review(review, readers)
+        finally:
+            for reader in readers:
+                reader.close()
 
     def _for_report(self, state: JobState, job: Job) -> JobState:
         if state.results.pairs.unstaged or any(endpoint.obstacles for endpoint in state.results.endpoints.values()):

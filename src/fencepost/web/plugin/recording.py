@@ -12,7 +12,7 @@ from fencepost.web.data.jobs import Await, Goal
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ineffective_settings
 from fencepost.web.data.results import Results
-from fencepost.web.recording.candidates import submit_new
+from fencepost.web.recording.candidates import offer_readers, submit_new
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.recorder import Recorder, invariants_for
 from fencepost.web.regression.originals import own_node_id
@@ -35,7 +35,7 @@ class RecordingHooks:
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        self._recorder = Recorder(options.endpoints, functions=options.functions)
+        self._recorder = Recorder(options.endpoints, functions=options.functions, keeps_readers=True)
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -85,10 +85,16 @@ class RecordingHooks:
         is_affected = True
         if self._watch is not None:
             is_affected = self._watch.end_test(item, recorder.results)
-            if not is_affected and (self._watch.is_idle or not has_pool):
+        readers = recorder.take_readers()
+        try:
+            offer_readers(readers, service)
+            if self._watch is not None and not is_affected and (self._watch.is_idle or not has_pool):
                 self._discard_candidates()  # no pair will need them
-        candidates = recorder.take_candidates()
-        submit_new(candidates, service, with_surveys=has_pool, is_affected=is_affected)
+            candidates = recorder.take_candidates()
+            submit_new(candidates, service, with_surveys=has_pool, is_affected=is_affected)
+        finally:
+            for reader in readers:
+                reader.checkpoint.close()
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():
@@ -111,3 +117,5 @@ class RecordingHooks:
     def _discard_candidates(self) -> None:
         for candidate in self._recorder.take_candidates():
             candidate.close()
+        for reader in self._recorder.take_readers():
+            reader.checkpoint.close()

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import psutil
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Features, IsKnown, IsWanted, Job, features_of_pair
+from fencepost.web.data.jobs import Features, IsKnown, IsWanted, Job, OfferReader, features_of_pair
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.units import Intent, UnitKind
 from fencepost.web.recording.traces import RequestTrace
@@ -20,7 +20,7 @@ MAX_FOLLOWERS = 2
 
 
 class Follower(NamedTuple):
-    """A later request of the same test, which uses a table that a candidate writes."""
+    """A request that may show the harm of another: a later one of the same test, or a reader for those of any test."""
 
     recording: RecordedUnit
     checkpoint: Checkpoint
@@ -81,6 +81,12 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         ]
         for candidate, job, branches in wanted:
             service.ask(job, [candidate.checkpoint.channel, *branches] if job.joins_pool else branches)
+
+
+def offer_readers(readers: Sequence[Follower], service: Channel) -> None:
+    """Offer readers to the service. It branches none before the tests have ended, so one may also be a candidate."""
+    for reader in readers:
+        service.ask(OfferReader(reader.recording), [reader.checkpoint.channel])
 
 
 def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:

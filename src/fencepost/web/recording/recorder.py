@@ -28,7 +28,7 @@ from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, 
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit, without_operation
 from fencepost.web.data.results import Results
-from fencepost.web.data.units import Intent, Unit, UnitKind
+from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
 from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.handoffs import Handoffs
@@ -38,6 +38,8 @@ from fencepost.web.replay.invariants import Invariants
 
 MAX_KEPT = 20
 """The most requests with different features that one test keeps. Each checkpoint is a process."""
+READERS_PER_QUERY = 3
+"""How many requests with the same query may become readers. The first ones may be refused, or find no rows."""
 
 _WRITES_LATE = "only writes in another thread, after it has ended; let its test run that work at once"
 
@@ -51,6 +53,7 @@ class Recorder:
         *,
         functions: Sequence[str] = (),
         max_alike: int = 2,
+        keeps_readers: bool = False,
     ) -> None:
         """Create a recorder that keeps up to ``max_alike`` requests of one test with the same features."""
         self._endpoints = endpoints or EndpointFilter()
@@ -72,6 +75,9 @@ class Recorder:
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._handoffs = Handoffs(self._own_trace.get)
         self._candidates: list[Candidate] = []
+        self._keeps_readers = keeps_readers
+        self._readers: list[Follower] = []
+        self._queries: Counter[Hashable] = Counter()
         self._ordinals: Counter[str] = Counter()
         self._direct_calls = django_views.DirectCalls(self.record, lambda: self.test_file)
 
@@ -105,6 +111,12 @@ class Recorder:
             self._ordinals.clear()
             self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
+
+    def take_readers(self) -> list[Follower]:
+        """Return the readers since the last call. The caller must close their checkpoints."""
+        with self._lock:
+            readers, self._readers = self._readers, []
+        return readers
 
     def trace(self, statement: OrmStatement) -> None:
         self._notice_late_write(statement)
@@ -150,7 +162,7 @@ class Recorder:
         if getpid() != self._pid or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return
-        trace = RequestTrace(outer if enclosing is not None else None)
+        trace = RequestTrace(outer if enclosing is not None else None, self._is_new_query)
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
@@ -195,8 +207,9 @@ class Recorder:
             try:
                 trace.ended_as = request.endpoint
                 is_kept = self._keep(request, trace, checkpoint)
-                if checkpoint is not None and self._keep_as_follower(request, trace, checkpoint):
-                    is_kept = True
+                if checkpoint is not None:
+                    is_kept |= self._keep_as_follower(request, trace, checkpoint)
+                    is_kept |= self._keep_as_reader(request, trace, checkpoint)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
             finally:
@@ -250,6 +263,34 @@ class Recorder:
                 redis_keys=trace.redis_keys,
             )
             leader.followers.append(Follower(recording, checkpoint))
+        return True
+
+    def _is_new_query(self, query: Hashable) -> bool:
+        return self._keeps_readers and len(self._readers) < MAX_KEPT and self._queries[query] < READERS_PER_QUERY
+
+    def _keep_as_reader(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
+        self._queries.update(trace.new_queries)
+        if not trace.new_queries or trace.obstacle or trace.orm is None or trace.snapshot is None:
+            return False
+        outcome = request.outcome
+        if outcome is None or outcome.ending is not Ending.ACCEPTED or not self._endpoints.admits(request.endpoint):
+            return False
+        try:
+            checkpoint.wait_until_detached()
+        except NotExamined:
+            return False
+        recording = RecordedUnit(
+            kind=request.kind,
+            endpoint=request.endpoint,
+            test=self.test,
+            code=outcome.code,
+            orm=trace.orm,
+            snapshot=trace.snapshot,
+            written_tables=trace.written_tables,
+            used_tables=trace.used_tables,
+            redis_keys=trace.redis_keys,
+        )
+        self._readers.append(Follower(recording, checkpoint))
         return True
 
     def _candidate(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:

@@ -1,6 +1,7 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
-from collections.abc import Hashable
+import contextlib
+from collections.abc import Callable, Hashable
 from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite
@@ -26,7 +27,9 @@ class Use(NamedTuple):
 class RequestTrace:
     """Collects the statements of one unit of a test, and takes the snapshot before its first write."""
 
-    def __init__(self, outer: "RequestTrace | None" = None) -> None:
+    def __init__(
+        self, outer: "RequestTrace | None" = None, is_new_query: Callable[[Hashable], bool] = lambda _query: False
+    ) -> None:
         self.outer = outer
         """The trace of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
@@ -38,6 +41,10 @@ class RequestTrace:
         """The keys that it uses, each as it was before the first use."""
         self.ended_as: str | None = None
         """The name of the unit, once it has ended."""
+        self.new_queries: set[Hashable] = set()
+        """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
+        self._is_new_query = is_new_query
+        self._has_written = False
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES
@@ -88,11 +95,23 @@ class RequestTrace:
         self._uses.update(Use(verb, table, stack[0] if stack else None) for verb, table in accesses)
         self._databases.add((statement.orm, statement.database))
         self.obstacle = self._mixture() or self.obstacle or statement.obstacle
-        is_first_write = self.orm is None and any(verb is not Verb.SELECT for verb, _ in accesses)
-        if is_first_write:
+        if all(verb is Verb.SELECT for verb, _ in accesses):
+            self._add_query(statement, (statement.sql, stack))
+        elif not self._has_written:
+            self._has_written = True
             self.orm = statement.orm
+            self.snapshot = None
             if self.obstacle is None:
                 self._take_snapshot(statement)
+
+    def _add_query(self, statement: OrmStatement, query: Hashable) -> None:
+        if not self._is_new_query(query):
+            return
+        self.new_queries.add(query)
+        if self.orm is None and self.obstacle is None:
+            self.orm = statement.orm
+            with contextlib.suppress(Exception):  # it is then no reader, which is no obstacle
+                self.snapshot = take_snapshot(statement.connection, statement.vendor)
 
     def _accesses_of(self, statement: OrmStatement) -> frozenset[TableAccess]:
         # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.

@@ -7,7 +7,8 @@ follower that does not work on these rows, or cannot be replayed at all, says no
 - It *shows harm* if it fails, or reports a wrong amount. One that merely shows the wrong rows has done its job.
 - It *repairs* the rows if it leaves the same as after a correct run, where it has nothing to change in them.
 
-The followers of a request are the next requests of its test, and the first that does either decides.
+The followers of a request are the next requests of its test, and the first that does either decides. Those of other
+tests are in ``readers.py``.
 """
 
 from collections import Counter

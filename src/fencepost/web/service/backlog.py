@@ -9,6 +9,7 @@ Invariants
 - Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
 - Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
+- A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
 - Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
 - From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
 """
@@ -22,13 +23,25 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, BacklogStatus, Features, Goal, IsWanted, Job, JobState, features_of_pair
+from fencepost.web.data.jobs import (
+    Await,
+    BacklogStatus,
+    Features,
+    Goal,
+    IsWanted,
+    Job,
+    JobState,
+    Review,
+    features_of_pair,
+)
 from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
+from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Results
 from fencepost.web.replay.checkpoint import branch_of
 from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.pool import Choice, Member, Pool
+from fencepost.web.service.readers import Readers, chosen_notes
 
 MAX_JOBS = 64
 """The most open jobs. Each has up to four processes with a socket each, which stays well below the usual limits."""
@@ -53,6 +66,11 @@ class OpenJob:
     examiner: int | None = None
     is_running: bool = False
     is_dropped: bool = False
+    review: Review | None = None
+
+    @property
+    def awaits_readers(self) -> bool:
+        return bool(self.state.open_notes) and self.review is None
 
     @property
     def urgency(self) -> tuple[int, bool, int]:
@@ -80,6 +98,7 @@ class Backlog:
         self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
         """The features of the requests that were left out because others had them, by endpoint."""
         self._pool = Pool(options.max_pairs)
+        self._readers = Readers()
         self._newcomers: dict[int, Member] = {}
         """The requests that are still to join the pool, by the number of their job."""
         self._have_tests_ended = False
@@ -112,6 +131,10 @@ class Backlog:
             self._open_job(job, checkpoints)
             self._update()
 
+    def add_reader(self, recording: RecordedUnit, checkpoint: Channel) -> None:
+        with self._changed:
+            self._readers.add(recording, checkpoint)
+
     def note_end_of_tests(self) -> None:
         with self._changed:
             self._have_tests_ended = True
@@ -120,12 +143,14 @@ class Backlog:
     def take(self, examiner: int) -> OpenJob:
         """Wait for a job whose next stage this examiner is to run, or that it is to abandon. Then call ``put_back``."""
         with self._changed:
-            while not (ready := [each for each in self._open if self._is_ready(each, examiner)]):
+            while not (ready := [each for each in self._working if self._is_ready(each, examiner)]):
                 self._changed.wait()
             chosen = min(ready, key=lambda each: (not each.is_dropped, each.urgency))
             assert chosen.examiner in (None, examiner), "a job stays with the examiner that has begun it"
             chosen.examiner = examiner
             chosen.is_running = True
+            if chosen.review is not None:
+                chosen.checkpoints = [self._readers.branch(reader) for reader in chosen.review.readers]
             return chosen
 
     def put_back(self, taken: OpenJob, state: JobState) -> None:
@@ -148,7 +173,7 @@ class Backlog:
 
     def wait(self, request: Await) -> BacklogStatus:
         def is_reached() -> bool:
-            return not self._is_full(self._open) if request.goal is Goal.ROOM else not self._open
+            return not self._is_full(self._working) if request.goal is Goal.ROOM else not self._open
 
         with self._changed:
             if not is_reached():
@@ -177,6 +202,10 @@ class Backlog:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
             return results
 
+    @property
+    def _working(self) -> list[OpenJob]:
+        return [each for each in self._open if not each.awaits_readers]
+
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
         self._deduplicator.add(self._numbers, job.features)
@@ -189,6 +218,7 @@ class Backlog:
             size = sum(member.memory_bytes for member in members)
             job = Job(requests=requests, features=features_of_pair(*requests), is_from_pool=True, memory_bytes=size)
             self._open_job(job, [branch_of(member.checkpoint) for member in members])
+        self._plan_reviews()
         if self._wait_budget.has_run_out:
             self._make_room()
         assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
@@ -208,6 +238,16 @@ class Backlog:
                 yield from self._pool.add(member)
         if self._have_tests_ended and not self._newcomers:
             yield from self._pool.drain()
+
+    def _plan_reviews(self) -> None:
+        """Let the jobs go on whose notes are left out, and the others once no reader and no note can come any more."""
+        waiting = [each for each in self._open if each.awaits_readers]
+        chosen = chosen_notes(note for each in waiting for note in each.state.open_notes)
+        is_final = self._have_tests_ended and not self._working
+        for open_job in waiting:
+            notes = [note for note in open_job.state.open_notes if note in chosen]
+            if is_final or not notes:
+                open_job.review = self._readers.review_of(notes, open_job.job.requests[0])
 
     def _need_for(self, open_job: OpenJob) -> Need:
         return self._deduplicator.need_for(open_job.number, open_job.job.features)
@@ -234,7 +274,7 @@ class Backlog:
 
         The examiner of a job that has begun must be told, so that job is closed when it is put back.
         """
-        while self._is_full(kept := [each for each in self._open if not each.is_dropped]):
+        while self._is_full(kept := [each for each in self._working if not each.is_dropped]):
             idle = [each for each in kept if not each.is_running]
             dropped = max(idle, key=lambda each: (self._need_for(each) is Need.STANDING_BY, each.urgency))
             dropped.is_dropped = True

@@ -21,7 +21,19 @@ from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Abandon, Advance, Await, Collect, IsKnown, IsWanted, Job, JobState, TestsEnded
+from fencepost.web.data.jobs import (
+    Abandon,
+    Advance,
+    Await,
+    Collect,
+    IsKnown,
+    IsWanted,
+    Job,
+    JobState,
+    OfferReader,
+    Review,
+    TestsEnded,
+)
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
@@ -72,6 +84,8 @@ class Service:
                 return self._backlog.is_known(message.features)
             case Job():
                 self._backlog.add(message, checkpoints)
+            case OfferReader():
+                self._backlog.add_reader(message.recording, checkpoints[0])
             case Results():
                 self._backlog.add_results(message)
             case TestsEnded():
@@ -128,7 +142,7 @@ def _next_stage(examiner: Channel, taken: OpenJob) -> JobState:
     if taken.is_dropped:
         examiner.ask(Abandon(taken.number))
         return taken.state
-    message = Advance(taken.number, None if taken.stages else taken.job)
+    message = Advance(taken.number, None if taken.stages else taken.job, taken.review or Review())
     state: JobState | None = examiner.ask(message, taken.checkpoints)
     return state or _failure(taken, InternalFailure(EXAMINER_DIED))  # this is its successor
 

@@ -21,7 +21,7 @@ Invariants
 
 import itertools
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from fencepost.races.observations import TableRow
@@ -45,19 +45,29 @@ class Alignment:
     """The translation of the guest's statements."""
 
 
-def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool) -> Alignment:
-    """Match the rows of two tests. Each run is that of a request by itself, on the rows of its test."""
+def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool, created: Collection[str] = ()) -> Alignment:
+    """Match the rows of two tests. Each run is that of a request by itself, on the rows of its test.
+
+    A guest that runs afterwards is meant to find the new rows of the host in the ``created`` tables. So its own rows in
+    those are not added, and their parents stand for the parents of the new rows.
+    """
     ours, theirs = RowGraph.before(host), RowGraph.before(guest)
     our_usage, their_usage = Usage.of(host, ours), Usage.of(guest, theirs)
-    matching = _Matching(ours, theirs, requesting_user(theirs, their_usage) if keeps_user_apart else None)
+    user = requesting_user(theirs, their_usage)
+    matching = _Matching(ours, theirs, user if keeps_user_apart else None)
     our_rows, their_rows = _used_rows(ours, our_usage), _used_rows(theirs, their_usage)
+    for row in [row for table in sorted(created) for row in their_rows[table]]:
+        for _, parent in theirs.parents(row):
+            if parent not in their_rows[parent.table]:
+                their_rows[parent.table].append(parent)
     for table in dict.fromkeys([*_contended_tables(ours, our_usage), *_contended_tables(theirs, their_usage)]):
         for guest_row, host_row in zip(their_rows[table], our_rows[table], strict=False):
             matching.match(guest_row, host_row)
 
     touched = {region.name for region in their_usage.regions} & theirs.tables.keys()
     needed = reachable(sorted(touched), lambda table: (key.parent for key in theirs.tables[table].foreign_keys))
-    added = matching.match_rest([row for table in needed for row in theirs.of(table)])
+    replaced = {row for table in created for row in theirs.of(table) if row != user}
+    added = matching.match_rest([row for table in needed for row in theirs.of(table)], replaced)
 
     changes = host.changes + guest.changes
     changed = {f"{each.table}.{each.column}" for each in changes if each.verb is ChangeType.UPDATE}
@@ -103,7 +113,7 @@ class _Matching:
         if guest != self._apart:
             self._join(guest, host)
 
-    def match_rest(self, rows: list[TableRow]) -> list[TableRow]:
+    def match_rest(self, rows: list[TableRow], replaced: set[TableRow]) -> list[TableRow]:
         """Match these rows, and return those that must be added. A match may enable others, so this iterates."""
         for find in (self._namesakes, self._equals, self._peers, self._namesakes):
             known = -1
@@ -113,15 +123,17 @@ class _Matching:
                     free = (each for each in find(row) if each not in self._taken)
                     if row not in self.hosts and (host := next(free, None)):
                         self._join(row, host)
-        return self._without_crowded_out([row for row in rows if row not in self.hosts])
+        return self._without_crowded_out([row for row in rows if row not in self.hosts], replaced)
 
-    def _without_crowded_out(self, rows: list[TableRow]) -> list[TableRow]:
-        """Leave out each row, with its children, whose namesake in the host stands for another row already."""
+    def _without_crowded_out(self, rows: list[TableRow], replaced: set[TableRow]) -> list[TableRow]:
+        """Leave out each row, with its children, that is replaced, or whose namesake stands for another row already."""
         children = defaultdict(list)
         for row in rows:
             for _, parent in self._theirs.parents(row):
                 children[parent].append(row)
-        left_out = reachable([row for row in rows if any(self._namesakes(row))], children.__getitem__)
+        left_out = reachable(
+            [row for row in rows if row in replaced or any(self._namesakes(row))], children.__getitem__
+        )
         return [row for row in rows if row not in left_out]
 
     def _join(self, guest: TableRow, host: TableRow) -> None:
