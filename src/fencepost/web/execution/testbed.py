@@ -1,7 +1,7 @@
 """A copy of the database with one set of rows, on which requests are replayed."""
 
 import contextlib
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -17,6 +17,7 @@ from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
+from fencepost.schedules.recall import Recall
 from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.database import Contents, Seed
@@ -56,6 +57,7 @@ class Testbed:
         self._consulted: set[str] = set()
         """The tables that a request reads before it inserts into them, if it does that at all."""
         self._runs: dict[tuple[tuple[ActorPart, ...], Schedule], RequestRun] = {}
+        self._recalls: defaultdict[tuple[ActorPart, ...], Recall] = defaultdict(Recall)
 
     @contextlib.contextmanager
     def executor(
@@ -103,9 +105,16 @@ class Testbed:
 
     def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
         """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated."""
+        if known := self._recalls[parts].find(replay(schedule)):
+            schedule = known.schedule
         if (parts, schedule) not in self._runs:
             self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule)
         return self._runs[parts, schedule]
+
+    def remember(self, parts: Sequence[ActorPart], observation: Observation) -> None:
+        """Let ``run`` know an execution of a search, by any schedule that leads to it."""
+        self._recalls[tuple(parts)].add(observation.execution)
+        self._runs[tuple(parts), observation.execution.schedule] = RequestRun(self, observation)
 
     def run_anew(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
         """Like ``run``, but for seeing what differs from an earlier time."""

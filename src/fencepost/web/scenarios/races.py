@@ -23,11 +23,12 @@ from fencepost.web.data.results import Exploration
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import Ending, Retry
 from fencepost.web.execution.actors import CACHE_REGION, ActorPart
+from fencepost.web.execution.changes import without_times
 from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.scenarios.followers import Followers, Incident
 from fencepost.web.triage.baseline import Baseline, usual_answer
-from fencepost.web.triage.harm import Harm, as_broken, is_broken
+from fencepost.web.triage.harm import Harm, as_broken, is_broken, worst
 from fencepost.web.triage.races import judge_race
 
 
@@ -135,7 +136,7 @@ class RequestRace:
                 self._find_suspects(suspects, limit)
             if testbed.obstacles:
                 self.is_finished = True
-            new = []
+            known = len(self.found)
             for race in suspects.values():
                 result: HarmfulRace | Rule = Rule.UNCONFIRMED
                 with testbed.surviving_obstacle(self._parts):
@@ -143,10 +144,9 @@ class RequestRace:
                 if isinstance(result, Rule):
                     testbed.dismissals[result] += 1
                 else:
-                    new.append(result.with_final_rank())
+                    self.found.append(result.with_final_rank())
                     self._confirmed_causes.add(_cause_of(race.harm))
-        self.found += new
-        return new
+        return self.found[known:]
 
     @contextlib.contextmanager
     def _executing(self) -> Iterator[None]:
@@ -208,6 +208,7 @@ class RequestRace:
         if self._schedules >= (self._budget.systematic if self._covers_windows else self._budget.total):
             raise _BudgetUsed
         execution = self._executor.run(choose)
+        self.testbed.remember(self._parts, self._executor.latest)
         self._schedules += 1
         self._coverage.gaps |= execution.gaps
         self._has_polled |= execution.polled is not None
@@ -240,20 +241,23 @@ class RequestRace:
         return HarmfulRace(judgment, run, baseline) if isinstance(judgment, Harm) else judgment
 
     def _simplest(self, race: HarmfulRace) -> HarmfulRace:
-        if not race.harm.is_error or race.run.execution.preemptions <= 1:
+        """Shrink the schedule of an error, unless its subject already has one that is at least as bad."""
+        earlier = [each.harm for each in self.found if each.harm.subject == race.harm.subject]
+        is_repeat = worst([*earlier, race.harm]) is not race.harm
+        if not race.harm.is_error or is_repeat or race.run.execution.preemptions <= 1:
             return race
         best = race
 
-        def does_same_harm(_execution: Execution) -> bool:
+        def does_same_harm(execution: Execution) -> bool:
             nonlocal best
-            candidate = self._judge_latest()
+            candidate = None if execution.is_recalled else self._judge_latest()
             if not isinstance(candidate, HarmfulRace) or _cause_of(candidate.harm) != _cause_of(race.harm):
                 return False
             best = candidate
             return True
 
         simplest(
-            self._executor.run,
+            lambda choose: self._recall.find(choose) or self._executor.run(choose),
             self._independence,
             race.run.execution,
             does_same_harm,
@@ -290,6 +294,9 @@ class RequestRace:
 
     def _with_repeat(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
+        wrong = without_times(race.harm.extra + race.harm.missing)
+        if race.harm.is_damage and all(change.is_numeric for change in wrong):
+            return race  # it is an error in any case, and the wrong number describes it best
         first, second = self._parts
         afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)
         if not is_broken(afterwards, race.baseline.serial):

@@ -4,6 +4,7 @@ The examiner evaluates them with the same functions as the test, to find one tha
 """
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations
@@ -14,7 +15,7 @@ from fencepost.races.callbacks import Invariant
 from fencepost.schedules.executions import Schedule
 from fencepost.schedules.strategies import replay
 from fencepost.storage.postgres.connection import QueryFailed, literal
-from fencepost.web.data.recordings import SESSION_TABLES
+from fencepost.web.data.recordings import SESSION_TABLES, TableRows
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import Change, ChangeType
 from fencepost.web.execution.database.copies import Copy
@@ -51,20 +52,16 @@ class RunPlan:
 
 
 def find_probe(copy: Copy, harm: Harm, run: RequestRun, harmful: RunPlan, correct: Sequence[RunPlan]) -> Probe | None:
-    """Return a probe that has the same value each time that a correct plan runs, and another in the harmful one."""
+    """Return a probe that is not random, and has another value after the harmful plan than after each correct one."""
     before = dict(_readable(copy, _Candidates(copy, run).for_harm(harm)))
 
     def read() -> dict[Probe, object]:
         values = {probe: value_of(copy.query(probe.sql)) for probe in before}
         return {probe: value != before[probe] if probe.is_volatile else value for probe, value in values.items()}
 
-    def values_after(plan: RunPlan) -> dict[Probe, object]:
-        return read_after(run.testbed, plan.parts, read, plan.schedule)
-
-    actual = values_after(harmful)
-    allowed = [values_after(plan) for plan in correct]
-    again = [values_after(plan) for plan in correct]
-    stable = [probe for probe in before if [each[probe] for each in allowed] == [each[probe] for each in again]]
+    actual, *allowed = _read_after_each(copy, run.testbed, [harmful, *correct], read)
+    again = read_after(run.testbed, correct[-1].parts, read)
+    stable = [probe for probe in before if allowed[-1][probe] == again[probe]]
 
     def tells_apart(*probes: Probe) -> bool:
         return all(any(values[probe] != actual[probe] for probe in probes) for values in allowed)
@@ -76,6 +73,36 @@ def find_probe(copy: Copy, harm: Harm, run: RequestRun, harmful: RunPlan, correc
         if tells_apart(one, other):
             return Probe(f"{one.name}_and_{other.name}", f"SELECT ({one.sql}), ({other.sql})")
     return None
+
+
+def _read_after_each(
+    copy: Copy, testbed: Testbed, plans: Sequence[RunPlan], read: Callable[[], ValueT]
+) -> list[ValueT]:
+    """Like ``read_after``, but load the rows of a plan that has run before. That is much cheaper than a replay."""
+    outcomes = [_rows_after(testbed, plan) for plan in plans]
+    values = []
+    try:
+        for rows in outcomes:
+            copy.load(rows)
+            values.append(read())
+    finally:
+        copy.load(testbed.rows)
+        testbed.seed.restore(testbed.seed.contents)
+    return values
+
+
+def _rows_after(testbed: Testbed, plan: RunPlan) -> dict[str, TableRows]:
+    tables = dict(testbed.rows)
+    if not plan.parts:
+        return tables
+    seed = testbed.seed
+    observation = testbed.run(*plan.parts, schedule=plan.schedule).observation
+    for name in observation.changed_tables:
+        rows = Counter(seed.contents[name])
+        rows.subtract(row.values for row in observation.removed if row.table == name)
+        rows.update(row.values for row in observation.added if row.table == name)
+        tables[name] = TableRows(seed.catalog.tables[name].stored_columns, list(rows.elements()))
+    return tables
 
 
 def _readable(copy: Copy, probes: Sequence[Probe]) -> Iterator[tuple[Probe, object]]:
@@ -144,15 +171,13 @@ class _Candidates:
         return str(quoted)
 
 
-def read_after(
-    testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT], schedule: Schedule = ()
-) -> ValueT:
+def read_after(testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT]) -> ValueT:
     """Like ``Testbed.run``, but return what a function reads before the rows are restored."""
     if not parts:
         return read()
     values = []
     with testbed.executor(parts, Invariant(lambda: values.append(read()))) as executor:
-        executor.observe(replay(schedule))
+        executor.observe(replay(()))
     return values[-1]
 
 
