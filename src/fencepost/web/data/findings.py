@@ -53,6 +53,8 @@ class Finding:
     test: str
     other_test: str = ""
     """The test of the second request of a pair, if it is another test."""
+    follower_test: str = ""
+    """The test of the later request that shows the harm, if one does."""
     diagnostic: Diagnostic
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     short_timeline: Sequence[Entry] = ()
@@ -68,7 +70,7 @@ class Finding:
 
     @property
     def tests(self) -> list[str]:
-        return [self.test, self.other_test] if self.other_test else [self.test]
+        return list(dict.fromkeys([self.test, *filter(None, [self.other_test, self.follower_test])]))
 
     @property
     def is_listed(self) -> bool:

@@ -245,6 +245,7 @@ def _finding(
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         other_test=next((each.test for each in recordings if each.test != recordings[0].test), ""),
+        follower_test=harm.follower_test,
         diagnostic=secrets.conceal_in(diagnostic).printable(),
         schedule=run.execution.schedule,
     )
@@ -313,6 +314,9 @@ def _difference_of_race(race: HarmfulRace) -> Difference | None:
 
 def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
     """Name the one thing that shows the harm best."""
+    if amount := harm.wrong_amount:
+        subject = f"{harm.follower} reports {amount.name}".rstrip()
+        return Difference(subject, amount.actual, f"{without} gives", (amount.expected,))
     if harm.symptom is Symptom.BROKEN:
         is_response = all(each.results[-1].response and each.results[-1].response.verb for each in (run, reference))
         subject, other = ("the last request gets", f"{without} gets") if is_response else ("the last run", without)

@@ -92,6 +92,8 @@ def _occasion(scenario: Scenario, first: RecordedUnit, second: RecordedUnit) -> 
 
 
 def _fill(text: str, harm: Harm, kind: UnitKind) -> str:
+    if harm.wrong_amount:
+        return f"{harm.follower} reports a wrong amount from then on"
     endpoint = harm.follower or f"the {'endpoint' if kind is UnitKind.REQUEST else kind}"
     they = "the requests" if kind is UnitKind.REQUEST else "they"
     name = harm.subject

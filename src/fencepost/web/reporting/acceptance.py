@@ -157,6 +157,8 @@ class Acceptance:
     def _has_looked_for(self, entry: AcceptedFinding) -> bool:
         if entry.sighting.is_pair and not entry.affects and not self._reach.is_full:
             return False  # an old entry lacks the second test
+        if entry.symptom is Symptom.BROKEN and not self._reach.effort.has_all_endpoints:
+            return False  # the later request may have been left out
         return self._reach.has_looked_for(entry.sighting, entry.key.hazard)
 
     def _revised(self, old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
@@ -220,6 +222,8 @@ def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
         return True  # an earlier release may have accepted the same outcome as a note
     if not entry.affects and finding.is_exception and entry.symptom is Symptom.LEFTOVERS:
         return True  # likewise
+    if finding.follower_test and not entry.is_note:
+        return True  # the same rows were accepted as an error before a later request was asked
     return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
 
 

@@ -27,6 +27,15 @@ class Proof(NamedTuple):
     """The wrong cell, or the row that is too many or missing."""
 
 
+class WrongAmount(NamedTuple):
+    """A number in the response of a later request that no correct run gives it."""
+
+    name: str
+    """Its path in the JSON, or empty if it is the whole body."""
+    actual: str
+    expected: str
+
+
 @dataclass(frozen=True)
 class Harm:
     """How the outcome of a race or a crash differs from the nearest correct one, and the rule that ranks it."""
@@ -44,6 +53,9 @@ class Harm:
     """The name of the invariant that is broken, if any."""
     follower: str = ""
     """The endpoint that is broken, if that is another one."""
+    follower_test: str = ""
+    wrong_amount: WrongAmount | None = None
+    """What that endpoint reports, if it does not fail."""
     is_exception: bool = False
     """Whether the symptom is an unhandled exception."""
     proof: Proof | None = None
