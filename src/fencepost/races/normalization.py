@@ -86,6 +86,8 @@ class Normalizer:
         """Learn from two executions of one serial order. Return whether they now have the same state."""
         for actor, leaves in one.results.items():
             self._opaque.update(Place(actor, leaf.path) for leaf in leaves if leaf.is_opaque)
+        if one is other:  # its random values would pass for constants
+            return True
         self._lessons.append((replace(one, execution=Execution()), replace(other, execution=Execution())))
         if self._learn_order(one, other):  # its entries are in another place now, so their masks must be learned anew
             self._volatility = Volatility(self._generated_ids)
