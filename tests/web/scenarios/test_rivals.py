@@ -10,6 +10,7 @@ from fencepost.races.observations import TableRow
 from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.storage.sql.dialects import POSTGRES
+from fencepost.web.scenarios.rivals.history import Growth, plan_histories
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage
 from fencepost.web.scenarios.rivals.scarcity import MAX_GUESSES, guess_scarcities
 from fencepost.web.scenarios.rivals.twins import make_twin
@@ -151,6 +152,14 @@ def test_a_new_row_is_contended_only_if_the_other_user_would_see_it(query, conte
     assert make_twin(SHOP, usage, ADA, presumably_owns(usage)).contended_tables(SHOP, usage) == contended
 
 
+@pytest.mark.parametrize(("product", "contended"), [(None, {"lines"}), (1, set())])
+def test_an_own_row_is_contended_if_it_joins_a_shared_one(product, contended):
+    before = row("lines", 1, 1, product, 1)
+    rows = rows_of(TABLES, [ADA, CART, PRODUCT, before])
+    usage = usage_of("SELECT * FROM products JOIN lines ON product_id = products.id", changed={before: LINE})
+    assert make_twin(rows, usage, ADA, presumably_owns(usage)).contended_tables(rows, usage) == contended
+
+
 def test_a_lock_on_the_user_is_ambiguous_after_reading_a_shared_row_of_that_user():
     def ambiguous_table(*statements):
         usage = usage_of(*statements)
@@ -239,3 +248,50 @@ def test_null_may_be_a_counter_at_zero_or_no_limit():
     changed = {before: row("products", 1, 1, 30, None, None, 1)}
     found = guesses(READ_PRODUCT, rows=rows_of(TABLES, [before]), changed=changed)
     assert found == ["products.stock set to 1", "products.price set to 1"]
+
+
+@pytest.mark.parametrize(("limit", "is_lowered"), [(5000, True), (None, True), (10, False)])
+def test_a_limit_in_any_row_that_is_read_is_lowered_if_a_history_may_not_reach_it(limit, is_lowered):
+    rows = rows_of(TABLES | {"plans": table("plans", "id max_carts")}, [ADA, row("plans", 1, limit)])
+    found = guesses("SELECT * FROM logins, plans, carts", rows=rows, inserted=[CART])
+    assert found == (["plans.max_carts set to 1"] if is_lowered else [])
+
+
+def histories(once, twice, twin=None, rows=SHOP):
+    return list(plan_histories(rows, once, Growth.of(rows, once, twice, twin)))
+
+
+NEW_LINES = [row("lines", 700_000_001, 1, 1, 3), row("lines", 700_000_002, 1, 1, 3)]
+ADD_LINE = "INSERT INTO lines VALUES (700000001, 1, 1, 3)"
+
+
+@pytest.mark.parametrize(
+    ("statements", "count"),
+    [
+        (["SELECT * FROM lines WHERE cart_id = 1", ADD_LINE], 1),
+        ([ADD_LINE, "SELECT * FROM lines WHERE cart_id = 1"], 0),
+        (["SELECT * FROM lines WHERE cart_id = 2", ADD_LINE], 0),
+        ([READ_PRODUCT, ADD_LINE], 0),
+    ],
+)
+def test_rows_get_a_history_only_if_the_request_reads_them_first(statements, count):
+    assert len(histories(usage_of(*statements, inserted=NEW_LINES[:1]), usage_of(inserted=NEW_LINES))) == count
+
+
+def test_a_number_that_is_set_is_no_counter():
+    usage = usage_of(READ_PRODUCT, changed={PRODUCT: row("products", 1, 1, 35, 500, 10, 4)})
+    assert histories(usage, usage) == []
+
+
+def test_a_history_of_other_users_keeps_all_constraints_and_the_sum():
+    statements = ["SELECT * FROM carts WHERE owner_id = 1", "SELECT * FROM lines WHERE product_id = 1", ADD_LINE]
+    once = usage_of(*statements, inserted=NEW_LINES[:1])
+    twin = make_twin(SHOP, once, ADA, presumably_owns(once))
+    before = SHOP.with_added(twin.copies)
+    (history,) = histories(once, usage_of(inserted=NEW_LINES), twin, before)
+    after = replace(history, requests=250).applied_to(before)
+    lines = set(after.of("lines")) - set(before.of("lines"))
+    assert violations(after) == []
+    assert sum(after.numbers(line)["quantity"] for line in lines) == 250 * 3
+    assert len({after.cells(line)["cart_id"] for line in lines} - {"1"}) == history.max_copies
+    assert len({after.cells(user)["email"] for user in after.of("logins")}) == 3 + history.max_copies

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.web.scenarios.rivals.worklist import ALREADY_FOUND, NO_LIMIT, SAME_FOR_ALL
+from fencepost.web.scenarios.rivals.worklist import ALREADY_FOUND, SAME_FOR_ALL
 
 
 def contentions(outcome):
@@ -46,7 +46,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         SAME_FOR_ALL: ["POST /right/remove_product"],
     }
     assert "POST /wrong/restock" in skipped["last_one"][ALREADY_FOUND]
-    assert "POST /right/seat" in skipped["last_one"][NO_LIMIT]
+    assert not any("POST /right/seat" in names for names in skipped["last_one"].values())
     assert not any("POST /right/checkout" in names for names in skipped["last_one"].values())
     assert not any(map(outcome.obstacles, outcome.examined))
     assert "13 passed" in outcome.output
@@ -58,6 +58,7 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     assert contentions(outcome) == [
         ("POST /wrong/book", "accepted-twice", "tickets", "two users with shows.capacity set to 3"),
         ("POST /wrong/buy", "accepted-twice", "shows", "two users with shows.capacity set to 1"),
+        ("POST /wrong/preview", "accepted-twice", "tickets", "two users with tickets as after 999 earlier requests"),
         ("POST /wrong/rush", "lost-update", "shows", None),
     ]
     for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>", "POST /right/host/<uuid:user_id>"):
@@ -65,4 +66,4 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     assert outcome.obstacles("POST /right/adopt") == ["was not tried with two users"]
     reason = "a copy of the test's user gets the response 403 instead of 200"
     assert "POST /right/adopt" in outcome.report["skipped"]["two_users"][reason]
-    assert "7 passed" in outcome.output
+    assert "9 passed" in outcome.output

@@ -72,7 +72,7 @@ def test_declared_logs_and_statistics_are_counted_as_dismissed(project):
 @pytest.mark.slow
 @pytest.mark.parametrize("names", ["meaningless", "misleading"])
 @pytest.mark.parametrize(
-    ("name", "bugs"), [("django_shop", 6), ("django_market", 8), ("sqlalchemy_bank", 2), ("sqlalchemy_tickets", 3)]
+    ("name", "bugs"), [("django_shop", 6), ("django_market", 8), ("sqlalchemy_bank", 2), ("sqlalchemy_tickets", 4)]
 )
 def test_no_bug_disappears_unannounced_with_other_names(project, name, bugs, names):
     demo = project(name)

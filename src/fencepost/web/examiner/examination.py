@@ -96,7 +96,7 @@ class Examination:
         if race is None or recording.kind is not UnitKind.REQUEST:  # only a request has a user
             return
         worklist = Worklist(race.baseline, race.found)
-        for contention in worklist.contentions():
+        for contention in worklist.contentions(self._copy):
             yield
             with self._noting_obstacle(part):
                 self._compete(part, contention, worklist)

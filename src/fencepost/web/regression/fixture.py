@@ -28,7 +28,7 @@ from fencepost.web.regression.originals import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.scenarios.early_starts import early_tasks, start_early
 from fencepost.web.scenarios.pairs.staging import staged
-from fencepost.web.scenarios.rivals.contentions import contention_again
+from fencepost.web.scenarios.rivals.limits import contention_again
 
 
 class ReplayFixture:
@@ -61,7 +61,8 @@ class ReplayFixture:
                 operation, it stands for all requests to the route. It may also be a task, a command or a function.
             status: The status that a request must get by itself. One that is refused would pass any race.
             ordinal: Its number among the requests to that endpoint, from 1.
-            scarce: A ``table.column`` with a stock or a limit, which is set so that it is enough for only one request.
+            scarce: A ``table.column`` with a stock, a limit or a counter, or a table whose rows count toward a limit.
+                It is set or filled so that there is enough for only one request.
         """
         __tracebackhide__ = True
         try:

@@ -24,7 +24,9 @@ def test_buy_with_a_session(user):
     assert client.post("/wrong/buy").status_code == 200
 
 
-@pytest.mark.parametrize("url", ["/right/buy/{}", "/wrong/rush", "/right/host/{}", "/right/adopt"])
+@pytest.mark.parametrize(
+    "url", ["/right/buy/{}", "/wrong/rush", "/right/host/{}", "/right/adopt", "/wrong/preview", "/right/preview"]
+)
 def test_with_a_token(user, url):
     response = flask_app.test_client().post(url.format(user.id), headers={"Authorization": f"Bearer {user.email}"})
     assert response.status_code == 200

@@ -113,6 +113,26 @@ def right_adopt():
     return ""
 
 
+def preview(*, lock):
+    """The limit is a constant, and each ticket needs a user of its own."""
+    with Session() as session:
+        user = session.scalars(select(User).filter_by(email=flask.request.authorization.token)).one()
+        show = session.get_one(Show, 1, with_for_update=lock)
+        if session.scalar(select(func.count(Ticket.id)).filter_by(show_id=show.id)) >= 1000:
+            return "", 409
+        return "", issue(session, Ticket(show_id=show.id, user_id=user.id))
+
+
+@flask_app.post("/wrong/preview")
+def wrong_preview():
+    return preview(lock=False)
+
+
+@flask_app.post("/right/preview")
+def right_preview():
+    return preview(lock=True)
+
+
 def current_user() -> User:
     raise fastapi.HTTPException(401)
 

@@ -139,7 +139,7 @@ class Source:
     def _add_lookup(self, target: str, method: str, recording: RecordedUnit, scarce: str | None) -> None:
         arguments = _arguments_for(recording)
         if scarce:
-            self.add("# The scarce column is set so that there is enough for only one request.")
+            self.add("# What is scarce is set up so that there is enough for only one request.")
             arguments.append(f"scarce={scarce!r}")
         self.add(f"{target} = {FIXTURE}.{method}({', '.join(arguments)})")
 

@@ -18,7 +18,7 @@ from fencepost.web.explanation.regression_tests.source import FIXTURE, INDENT, S
 from fencepost.web.scenarios.crashes import HarmfulCrash, correct_after_crash
 from fencepost.web.scenarios.early_starts import EarlyTask
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.scenarios.rivals.contentions import Contention, scarce_column
+from fencepost.web.scenarios.rivals.contentions import Contention, scarce_name
 
 BUDGET = 100
 """The schedules of a regression test. Each costs two processes, so the default of ``race`` would take too long."""
@@ -152,8 +152,8 @@ def _add_requests(source: Source, participants: Participants) -> list[str]:
     recording = participants.origin.recording
     if contention := participants.contention:
         if contention.twin:
-            return source.add_two_users(recording, scarce_column(contention))
-        return [source.add_request(recording, scarce_column(contention))] * 2
+            return source.add_two_users(recording, scarce_name(contention))
+        return [source.add_request(recording, scarce_name(contention))] * 2
     if participants.is_aligned:
         return source.add_pair([part.replayer.recording for part in participants.parts])
     replayers = dict.fromkeys([participants.origin, *(part.replayer for part in participants.parts)])

@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import NotExamined
@@ -12,6 +12,7 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import testbed_with
 from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.scenarios.rivals.history import Growth, History
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage
 from fencepost.web.scenarios.rivals.scarcity import Scarcity, guess_scarcities
 from fencepost.web.scenarios.rivals.twins import Twin, make_twin
@@ -28,10 +29,10 @@ class Contention:
 
     once: RequestRun
     """The request by itself, on the rows of its test."""
-    contended: frozenset[str]
+    contended: frozenset[str] = frozenset()
     """The tables in which one request reads what the other one writes."""
     twin: Twin | None = None
-    scarcity: Scarcity | None = None
+    scarcity: Scarcity | History | None = None
     is_guess: bool = True
     """Whether it means nothing if the requests do not work with these rows. Otherwise, that is an obstacle."""
 
@@ -59,9 +60,29 @@ class Contention:
         rows = RowGraph.before(self.once)
         if self.twin:
             rows = rows.with_added(self.twin.copies)
-        if self.scarcity:
-            rows = rows.with_value(self.scarcity.row, self.scarcity.column, self.scarcity.value)
-        return rows
+        return self.scarcity.applied_to(rows) if self.scarcity else rows
+
+    def with_scarcity(self, scarcity: Scarcity | History) -> Self:
+        contended = frozenset(measure.table for measure in scarcity.measures)
+        return replace(self, contended=contended, scarcity=scarcity, is_guess=True)
+
+    def growth(self, serial: RequestRun) -> Growth:
+        """Return what further requests would add, given a run of these two in a row."""
+        rows = self.rows
+        return Growth.of(rows, Usage.of(self.once, rows), Usage.of(serial, rows), self.twin)
+
+    def shortfall(self, alone: RequestRun, part: ActorPart) -> str | None:
+        """Say how a request by itself fails to do with these rows what it does in its test, if it does.
+
+        The target of a redirect may have the name of the user in it, so compare only the code and the tables.
+        """
+        response, usual = alone.results[0].response, part.replayer.recording.code
+        if response is not None and response.code != usual:
+            return f"gets the response {response.code} instead of {usual}"
+        # A history has already done what only the first request does.
+        tables = self.contended if isinstance(self.scarcity, History) else _changed_tables(self.once)
+        missing = tables - alone.observation.changed_tables
+        return f"makes no change to {min(missing)}" if missing else None
 
 
 class PreparedContention(NamedTuple):
@@ -70,6 +91,10 @@ class PreparedContention(NamedTuple):
     testbed: Testbed
     parts: Sequence[ActorPart]
     alone: Sequence[RequestRun]
+
+    @property
+    def serial(self) -> RequestRun:
+        return self.testbed.run(*self.parts)
 
 
 def plan_contentions(once: RequestRun, *, includes_blind_writes: bool = False) -> list[Contention]:
@@ -86,9 +111,9 @@ def plan_contentions(once: RequestRun, *, includes_blind_writes: bool = False) -
         if contended := frozenset(twin.contended_tables(rows, usage)):
             plain = Contention(once=once, contended=contended, twin=twin, is_guess=is_guess)
             guesses = guess_scarcities(plain.rows, usage, private=twin.originals)
-            contentions = [plain, *(_scarce(once, guess, twin) for guess in guesses if guess.contended in contended)]
+            contentions = [plain, *(plain.with_scarcity(each) for each in guesses if each.measure.table in contended)]
             break
-    return [*contentions, *(_scarce(once, guess, None) for guess in guess_scarcities(rows, usage))]
+    return [*contentions, *map(Contention(once=once).with_scarcity, guess_scarcities(rows, usage))]
 
 
 def why_no_second_user(once: RequestRun) -> str:
@@ -115,20 +140,31 @@ def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:
         yield make_twin(rows, usage, user, evidently_owns(rows, usage)), True
 
 
-def _scarce(once: RequestRun, scarcity: Scarcity, twin: Twin | None) -> Contention:
-    return Contention(once=once, contended=frozenset({scarcity.contended}), twin=twin, scarcity=scarcity)
-
-
 class UnfitContention(NotExamined):
     """With the rows of a contention, a request does not do what it does in its test."""
 
 
 @contextlib.contextmanager
 def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> Iterator[PreparedContention]:
-    """Load the rows of a contention. Raise ``UnfitContention`` unless each of the two requests works by itself."""
+    """Load the rows of a contention.
+
+    Raise ``UnfitContention`` unless each request works by itself, and any scarcity leaves enough for only one of them.
+    """
     rows = RowGraph.before(contention.once)
     if contention.twin and (table := contention.twin.ambiguous_table(rows, Usage.of(contention.once, rows))):
         raise UnfitContention(f"it locks its user, who also owns the shared row of {table} in the test")
+    with contended_testbed(copy, contention) as testbed:
+        twin = contention.twin
+        other = replace(part, translation=twin.translation) if twin else part
+        _require_scarcity(testbed, [part, other], contention.once, contention)  # one run refutes most guesses
+        first = _works_alone(testbed, part, contention)
+        other, second = _working_twin(testbed, part, contention, twin) if twin else (part, first)
+        _require_scarcity(testbed, [part, other], second, contention)
+        yield PreparedContention(testbed, [part, other], [first, second])
+
+
+@contextlib.contextmanager
+def contended_testbed(copy: Copy, contention: Contention) -> Iterator[Testbed]:
     with contextlib.ExitStack() as stack:
         try:
             testbed = stack.enter_context(
@@ -137,12 +173,15 @@ def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> 
         except NotExamined:
             raise UnfitContention("a database constraint does not allow the rows that are needed for that") from None
         testbed.contended = contention.contended
-        first = _works_alone(testbed, part, contention)
-        if contention.twin is None:
-            yield PreparedContention(testbed, [part, part], [first, first])
-            return
-        as_twin, second = _working_twin(testbed, part, contention, contention.twin)
-        yield PreparedContention(testbed, [part, as_twin], [first, second])
+        yield testbed
+
+
+def _require_scarcity(testbed: Testbed, parts: Sequence[ActorPart], usual: RequestRun, contention: Contention) -> None:
+    if contention.scarcity is None:
+        return
+    serial = testbed.run(*parts)
+    if not any(refuses_second(serial, usual, {table}) for table in contention.contended):
+        raise UnfitContention(f"no value of {contention.scarcity.name} is enough for just one")
 
 
 def _working_twin(
@@ -167,17 +206,11 @@ def _works_as_twin(testbed: Testbed, part: ActorPart, contention: Contention, tw
 
 
 def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
-    """Return a run of a request by itself, or raise ``UnfitContention`` if it does not work.
-
-    The target of a redirect may have the name of the user in it, so compare only the code and the tables.
-    """
+    """Return a run of a request by itself, or raise ``UnfitContention`` if it does not work."""
     run = testbed.run(part)
     who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
-    response, usual = run.results[0].response, part.replayer.recording.code
-    if response is not None and response.code != usual:
-        raise UnfitContention(f"{who} gets the response {response.code} instead of {usual}")
-    if missing := _changed_tables(contention.once) - run.observation.changed_tables:
-        raise UnfitContention(f"{who} makes no change to {min(missing)}")
+    if shortfall := contention.shortfall(run, part):
+        raise UnfitContention(f"{who} {shortfall}")
     return run
 
 
@@ -194,40 +227,12 @@ def _written_as_original(run: RequestRun, twin: Twin) -> str | None:
     return min((row.table for row in changed + added), default=None)
 
 
-def scarce_column(contention: Contention) -> str | None:
-    """Return the ``table.column`` that a contention has lowered, if any.
+def scarce_name(contention: Contention) -> str | None:
+    """Return the ``table.column`` that a contention has set, or the table that it has filled, if any.
 
-    The row and the value may differ in each run of a test, so a regression test names only the column.
+    The rows and the value may differ in each run of a test, so a regression test has only this name.
     """
-    scarcity = contention.scarcity
-    return f"{scarcity.row.table}.{scarcity.column}" if scarcity else None
-
-
-@contextlib.contextmanager
-def contention_again(
-    copy: Copy, part: ActorPart, once: RequestRun, scenario: Scenario, scarce: str | None
-) -> Iterator[PreparedContention]:
-    """Set up the contention of a finding for its regression test, perhaps after a fix.
-
-    Raise ``NotExamined`` if there is no such contention.
-    """
-    reason = "nothing that it writes is shared" if scarce is None else f"no value of {scarce} is enough for just one"
-    # A fix may have replaced the read with a conditional write, for which the examiner would plan no contention.
-    for contention in [*plan_contentions(once), *plan_contentions(once, includes_blind_writes=True)]:
-        if contention.scenario is not scenario or scarce_column(contention) != scarce:
-            continue
-        with contextlib.ExitStack() as stack:
-            try:
-                prepared = stack.enter_context(prepared_contention(copy, part, contention))
-            except UnfitContention as unfit:
-                reason = str(unfit)
-                continue
-            if scarce is None or refuses_second(
-                prepared.testbed.run(*prepared.parts), prepared.alone[1], contention.contended
-            ):
-                yield prepared
-                return
-    raise UnfitContention(f"cannot be made to compete, because {reason}")
+    return contention.scarcity.name if contention.scarcity else None
 
 
 def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
@@ -237,5 +242,5 @@ def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collect
     """
     if serial.outlines[1] != second_alone.outlines[0]:
         return True
-    writes = [each for each in serial.statements if each.actor == 1 and each.has_committed_writes]
+    writes = [each for each in serial.statements if each.actor == 1 and each.has_changed_rows]
     return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)

@@ -1,25 +1,39 @@
 """The rows of a seed as a graph, and what one request has done with them."""
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from decimal import Decimal
 from functools import cached_property
-from typing import Self, TypeVar
+from typing import NamedTuple, Self, TypeVar
 
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
-from fencepost.storage.database import Contents, Row
-from fencepost.storage.sql.catalog import ForeignKey, Table
+from fencepost.storage.database import GENERATED_IDS, Contents, Row
+from fencepost.storage.sql.catalog import Comparison, ForeignKey, Table
 from fencepost.storage.sql.effects import Effects
 from fencepost.storage.sql.queries.values import NULL
 from fencepost.web.data.recordings import TableRows
 from fencepost.web.data.translation import Translation
-from fencepost.web.execution.changes import row_key
+from fencepost.web.execution.changes import NUMBER, row_key
 from fencepost.web.execution.names import is_time_of_last_use
 from fencepost.web.execution.testbed import RequestRun, queried_by
 
 Cells = dict[str, str | None]
 NodeT = TypeVar("NodeT")
+
+_AGGREGATE = re.compile(r"\b(count|sum)\(", re.IGNORECASE)
+
+
+class Measure(NamedTuple):
+    """What a request may use up: the number in a column, or else the room for rows in a table."""
+
+    table: str
+    column: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.table}.{self.column}" if self.column else self.table
 
 
 class RowGraph:
@@ -41,10 +55,9 @@ class RowGraph:
             contents[row.table].append(row.values)
         return RowGraph(self.tables, contents)
 
-    def with_value(self, row: TableRow, column: str, value: str) -> "RowGraph":
-        changed = tuple((self.cells(row) | {column: value}).values())
-        rows = [changed if values == row.values else values for values in self._contents[row.table]]
-        return RowGraph(self.tables, self._contents | {row.table: rows})
+    def with_replaced(self, old: TableRow, new: TableRow) -> "RowGraph":
+        rows = [new.values if values == old.values else values for values in self._contents[old.table]]
+        return RowGraph(self.tables, self._contents | {old.table: rows})
 
     def as_tables(self) -> dict[str, TableRows]:
         return {name: TableRows(table.stored_columns, self._contents[name]) for name, table in self.tables.items()}
@@ -64,6 +77,26 @@ class RowGraph:
 
     def cells(self, row: TableRow) -> Cells:
         return dict(zip(self.tables[row.table].stored_columns, row.values, strict=True))
+
+    def edited(self, row: TableRow, cells: Mapping[str, str]) -> TableRow:
+        return TableRow(row.table, tuple({**self.cells(row), **cells}.values()))
+
+    def numbers(self, row: TableRow) -> dict[str, Decimal]:
+        cells = self.cells(row)
+        return {
+            column: Decimal(value)
+            for column in self.quantity_columns(row.table)
+            if (value := cells[column]) is not None and NUMBER.fullmatch(value)
+        }
+
+    def quantity_columns(self, name: str) -> Iterator[str]:
+        """Yield the columns of a table that may hold a number, and are no part of a key."""
+        table = self.tables[name]
+        keys = self.references(name).union(*(unique.columns for unique in table.unique_keys))
+        for column in table.columns:
+            may_be_number = column.comparison in (Comparison.INTEGER, None) and not column.is_computed
+            if may_be_number and column.name not in keys:
+                yield column.name
 
     def values(self, row: TableRow, columns: Sequence[str]) -> Row:
         return tuple(map(self.cells(row).get, columns))
@@ -128,6 +161,15 @@ def reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[Node
     return found
 
 
+def is_generated_id(value: str | None) -> bool:
+    return value is not None and value.isdecimal() and int(value) in GENERATED_IDS
+
+
+def has_generated_id(region: Region) -> bool:
+    """Return whether a region is a row that the request has just created, or the children of one."""
+    return any(is_generated_id(text) for _, text in region.where)
+
+
 def is_spelled(value: str | None, text: str) -> bool:
     """Return whether a region has this text for a value."""
     return text == NULL if value is None else text in spellings_of(value)
@@ -146,6 +188,8 @@ class Usage:
     inserted: Sequence[TableRow] = ()
     changed: Mapping[TableRow, TableRow | None] = field(default_factory=dict)
     """The new version of each row of the seed that has changed, or None if it was deleted."""
+    aggregated_tables: frozenset[str] = frozenset()
+    """The tables of the statements that count rows, or add them up."""
 
     @classmethod
     def of(cls, run: RequestRun, rows: RowGraph) -> Self:
@@ -154,10 +198,12 @@ class Usage:
         by_key = {rows.key(row): row for row in added}
         changed = {old: by_key.get(rows.key(old)) for old in run.observation.removed if old.table in tables}
         updated = set(changed.values())
+        aggregates = [statement for statement in run.statements if _AGGREGATE.search(statement.request.text)]
         return cls(
             statements=[statement.effects for statement in run.statements if statement.effects.regions],
             inserted=[row for row in added if row not in updated],
             changed=changed,
+            aggregated_tables=frozenset(table for each in aggregates for table in each.effects.tables),
         )
 
     @property
@@ -172,6 +218,16 @@ class Usage:
     @cached_property
     def read_tables(self) -> set[str]:
         return {region.name for region in self.reads}
+
+    @cached_property
+    def checked_tables(self) -> set[str]:
+        """The tables that it reads before it writes them, or counts at any time, since it can still roll back."""
+        read: set[str] = set()
+        checked = set(self.aggregated_tables)
+        for effects in self.statements:
+            read |= {region.name for region in queried_by(effects)}
+            checked |= read & effects.written_tables
+        return checked
 
     @property
     def written(self) -> list[TableRow]:

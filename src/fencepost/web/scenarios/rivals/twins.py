@@ -4,7 +4,7 @@ import itertools
 import re
 import string
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.races.observations import TableRow
@@ -12,7 +12,15 @@ from fencepost.schedules.footprints import Region
 from fencepost.storage.database import GENERATED_IDS
 from fencepost.storage.sql.catalog import Comparison, UniqueKey
 from fencepost.web.data.translation import Swap, Translation
-from fencepost.web.scenarios.rivals.rows import RowGraph, Usage, is_spelled, reachable, spellings_of
+from fencepost.web.scenarios.rivals.rows import (
+    RowGraph,
+    Usage,
+    has_generated_id,
+    is_generated_id,
+    is_spelled,
+    reachable,
+    spellings_of,
+)
 from fencepost.web.scenarios.rivals.users import Follows, is_credential, sessions
 
 _IDENTITY = re.compile(r"(e_?mail(_address)?|user_?name|login|sub|uuid|\w*token|\w*key)", re.IGNORECASE)
@@ -37,8 +45,11 @@ class Twin:
     def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
         """Return the tables in which one of the two users would read what the other one writes."""
         changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
-        shared_reads = [region for region in usage.reads if not self._is_private(region)]
+        shared_reads = [region for region in usage.reads if not self.is_private(region)]
         seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
+        for old, new in usage.changed.items():
+            if new and any(self._enters(rows, old, new, region) for region in shared_reads):
+                seen.add(new.table)
         return changed | seen
 
     def ambiguous_table(self, rows: RowGraph, usage: Usage) -> str | None:
@@ -62,13 +73,21 @@ class Twin:
         locks = [region for effects in usage.statements if not effects.writes for region in effects.locks]
         return any(region.where and rows.is_within(row, region) for region in locks for row in self.originals)
 
-    def _is_private(self, region: Region) -> bool:
+    def _enters(self, rows: RowGraph, old: TableRow, new: TableRow, region: Region) -> bool:
+        """Return whether an update may add a row to the result of a query, as when a user gets the id of a team.
+
+        A region lacks the condition of a join, so any new reference to a shared row may do that.
+        """
+        references = set(rows.parents(new)) - set(rows.parents(old))
+        joins = any(parent not in self.originals for _, parent in references)
+        return rows.is_within(new, region) and (joins or not rows.is_within(old, region))
+
+    def is_private(self, region: Region) -> bool:
         for column, text in region.where:
             originals = self.translation.get(f"{region.name}.{column}", {})
-            is_new = text.isdecimal() and int(text) in GENERATED_IDS
-            if is_new or any(is_spelled(original, text) for original in originals):
+            if any(is_spelled(original, text) for original in originals):
                 return True
-        return False
+        return has_generated_id(region)
 
 
 def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Twin:
@@ -77,19 +96,44 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
     for row in originals:
         for column in _identifying_columns(rows, usage, row, user):
             keys.renew(row, column)
-        if "id" not in rows.references(row.table):  # it names one row, even if it is only a part of the primary key
-            keys.renew(row, "id")
-        for unique in rows.tables[row.table].unique_keys:
-            if _is_bound_to(rows, row, unique, originals) or keys.differs(row, unique.columns):
-                continue
-            if renewable := _renewable_column(rows, row.table, unique):
-                keys.renew(row, renewable)
+        keys.make_unique(row, originals)
     complete = with_references(rows, keys.translation)
     copies = [rows.translated(row, complete) for row in originals]
     kept = set(_kept_references(rows, usage, user, follows))
     translation = {column: values for column, values in complete.items() if column not in kept}
     swaps = [Swap(translation, swapped) for swapped in _plan_swaps(rows, usage, originals, keys.translation)]
     return Twin(user, frozenset(originals), copies, translation, swaps)
+
+
+class Copier:
+    """A source of any number of copies of the rows that a request has written, each with new keys."""
+
+    def __init__(self, rows: RowGraph, kept: Sequence[TableRow], copied: Sequence[TableRow], twin: Twin | None) -> None:
+        """Prepare the copies, which may refer to the ``kept`` new rows. With a twin, each is of yet another user."""
+        self._rows = rows
+        self._copied = copied
+        self._keys = _Keys(rows.with_added(kept))
+        # A row may have the name or the address of its user without a foreign key.
+        personal = twin.translation.values() if twin else ()
+        self._names = {value for values in personal for value in values if not value.isdecimal()}
+        for row in kept:
+            self._renew_where(row, is_generated_id)  # the next request will generate the same ids
+        self._kept = self._keys.translation
+        self.translation: Translation = {}
+        """The keys of the kept rows, and those of the latest copies."""
+
+    def copy(self) -> list[TableRow]:
+        self._keys.translation = {column: dict(values) for column, values in self._kept.items()}
+        for row in self._copied:
+            self._renew_where(row, lambda value: is_generated_id(value) or value in self._names)
+            self._keys.make_unique(row, self._copied)
+        self.translation = with_references(self._rows, self._keys.translation)
+        return [self._rows.translated(row, self.translation) for row in self._copied]
+
+    def _renew_where(self, row: TableRow, condition: Callable[[str | None], bool]) -> None:
+        for column, value in self._rows.cells(row).items():
+            if condition(value) and column not in self._rows.references(row.table):
+                self._keys.renew(row, column)
 
 
 def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
@@ -178,6 +222,7 @@ class _Keys:
         self._rows = rows
         self._taken: dict[str, set[str]] = {}
         self._numbers: dict[tuple[str, str], Iterator[str]] = {}
+        self._texts: dict[tuple[str, str, str], Iterator[str]] = {}
         self.translation: dict[str, dict[str, str]] = {}
 
     def renew(self, row: TableRow, column: str) -> None:
@@ -192,6 +237,17 @@ class _Keys:
         taken.add(fresh.lower())
         self.translation.setdefault(name, {})[value] = fresh
 
+    def make_unique(self, row: TableRow, copied: Collection[TableRow]) -> None:
+        """Renew a column of each unique key in which the copy of a row would not differ yet."""
+        rows = self._rows
+        if "id" not in rows.references(row.table):  # it names one row, even if it is only a part of the primary key
+            self.renew(row, "id")
+        for unique in rows.tables[row.table].unique_keys:
+            if _is_bound_to(rows, row, unique, copied) or self.differs(row, unique.columns):
+                continue
+            if renewable := _renewable_column(rows, row.table, unique):
+                self.renew(row, renewable)
+
     def differs(self, row: TableRow, columns: Collection[str]) -> bool:
         cells = self._rows.cells(row)
         return any(cells.get(column) in self.translation.get(f"{row.table}.{column}", {}) for column in columns)
@@ -199,20 +255,20 @@ class _Keys:
     def _candidates(self, table: str, name: str, value: str) -> Iterator[str]:
         column = self._rows.tables[table].column(name)
         if column is None or column.comparison is not Comparison.INTEGER:
-            return _variants(value)
+            return self._texts.setdefault((table, name, value), _variants(value))
         if (table, name) not in self._numbers:
             used = [int(text) for row in self._rows.of(table) if (text := self._rows.cells(row)[name])]
-            self._numbers[table, name] = map(str, itertools.count(max(used) + 1))
+            highest = max((number for number in used if number not in GENERATED_IDS), default=0)
+            self._numbers[table, name] = map(str, itertools.count(highest + 1))
         return self._numbers[table, name]
 
 
 def _variants(text: str) -> Iterator[str]:
-    """Yield the text with one other character, from the end, or else longer. The domain of an address stays."""
+    """Yield the text with other characters, from the end, or else longer. The domain of an address stays."""
     end = text.index("@") if "@" in text[1:] else len(text)
-    for index in reversed(range(end)):
-        alphabet = next((each for each in _ALPHABETS if text[index] in each), "x")
-        for character in alphabet:
-            yield text[:index] + character + text[index + 1 :]
+    choices = [old + next((each for each in _ALPHABETS if old in each), "").replace(old, "") for old in text[:end]]
+    for characters in itertools.islice(itertools.product(*choices), 1, None):  # the first is the text itself
+        yield "".join(characters) + text[end:]
     for number in itertools.count():
         yield f"{text[:end]}{number}{text[end:]}"
 

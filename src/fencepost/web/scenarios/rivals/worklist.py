@@ -1,5 +1,6 @@
 """Decides which contentions are worth a race, so that no cause is reported twice, and says why the others are not."""
 
+import itertools
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
@@ -7,18 +8,23 @@ from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Competition, Skip
 from fencepost.web.data.rules import Rule
+from fencepost.web.execution.database.copies import Copy
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import (
     Contention,
     PreparedContention,
+    UnfitContention,
     plan_contentions,
     refuses_second,
     why_no_second_user,
 )
+from fencepost.web.scenarios.rivals.history import plan_histories
+from fencepost.web.scenarios.rivals.limits import at_limit
+from fencepost.web.scenarios.rivals.rows import Measure, Usage
+from fencepost.web.scenarios.rivals.scarcity import Scarcity
 from fencepost.web.triage.baseline import Baseline, write_differently
 from fencepost.web.triage.harm import Harm
 
-NO_LIMIT = "no stock, balance or limit was found that can be lowered until it is enough for only one request"
 ALREADY_REFUSED = "a second request is refused even without a lower stock or limit"
 ALREADY_FOUND = "another race on the same rows already has a finding"
 SAME_FOR_ALL = "the request writes the same for each user, so it was raced only as a double submit"
@@ -35,10 +41,12 @@ class Worklist:
     def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
         self.dismissals: Counter[Rule] = Counter()
         once = baseline.alone[0]
+        self._part = baseline.parts[0]
+        self._double_submit = Contention(once=once)
         self._plan = plan_contentions(once)
         self._raced: set[Competition] = set()
-        self._reasons = {Competition.LAST_ONE: NO_LIMIT}
-        """Why each competition was left out, unless it is among those that were raced."""
+        self._reasons: dict[Competition, str] = {}
+        """Why each competition was left out, unless it was raced after all. One that does not apply has none."""
         if not any(contention.twin for contention in self._plan):
             self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
@@ -47,8 +55,10 @@ class Worklist:
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._causes = {race.harm.cause for race in races}
         self._lets_both_pass = any(race.harm.is_damage and all(baseline.accepted(race.run)) for race in races)
-        self._settled: set[str] = set()
-        """The tables about which another race would tell nothing new."""
+        self._settled: set[Measure] = set()
+        """The columns and the counts of rows about which another race would tell nothing new."""
+        self._decided: set[tuple[Scenario, Measure]] = set()
+        """The limits that a history would only reach once more."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
 
     @property
@@ -58,31 +68,64 @@ class Worklist:
     def skip(self, contention: Contention, reason: str) -> None:
         self._reasons[contention.competition] = reason
 
-    def contentions(self) -> Iterator[Contention]:
-        """Yield the contentions that are worth preparing. That depends on what the earlier ones have shown."""
-        for contention in self._plan:
-            plain = self._plain.get(contention.scenario)
-            if contention.contended <= self._settled:
-                self.skip(contention, ALREADY_FOUND)
-            elif contention.scarcity is None:
-                yield contention
-            elif plain is None:  # two users do not work even with plenty in stock
+    def contentions(self, copy: Copy) -> Iterator[Contention]:
+        """Yield the contentions that are worth preparing. That depends on what the earlier ones have shown.
+
+        The search for a limit loads other rows into the copy.
+        """
+        yield from filter(self._is_open, self._plan)
+        for plain in [*self._plan, self._double_submit]:
+            if plain.scarcity is None and plain.scenario in self._plain:
+                yield from self._at_limits(copy, plain)
+
+    def _at_limits(self, copy: Copy, plain: Contention) -> Iterator[Contention]:
+        rows = plain.rows
+        usage = Usage.of(plain.once, rows)
+        serial, alone = self._plain[plain.scenario]
+        counted = usage.aggregated_tables & {row.table for row in usage.inserted}
+        if counted and refuses_second(serial, alone, counted):  # as for its name, which may hide a limit
+            self._reasons.setdefault(Competition.LAST_ONE, ALREADY_REFUSED)
+        for history in plan_histories(rows, usage, plain.growth(serial)):
+            planned = plain.with_scarcity(history)
+            if any((plain.scenario, each) in self._decided for each in history.measures) or not self._is_open(planned):
                 continue
-            elif refuses_second(*plain, contention.contended):
-                self.skip(contention, ALREADY_REFUSED)
-            else:
+            try:
+                contention = at_limit(copy, self._part, plain, history)
+            except UnfitContention as reason:
+                self.skip(planned, str(reason))
+                continue
+            if contention and self._is_open(contention):
                 yield contention
+
+    def _is_open(self, contention: Contention) -> bool:
+        """Return whether a contention may show something new. If not, take note of the reason."""
+        scarcity = contention.scarcity
+        is_settled = scarcity.measures <= self._settled if scarcity else contention.contended <= self._damaged_tables
+        if is_settled:
+            self.skip(contention, ALREADY_FOUND)
+            return False
+        if scarcity is None:
+            return True
+        if contention.scenario not in self._plain:  # two users do not work even with plenty in stock
+            return False
+        if refuses_second(*self._plain[contention.scenario], contention.contended):
+            self.skip(contention, ALREADY_REFUSED)
+            return False
+        return True
+
+    @property
+    def _damaged_tables(self) -> set[str]:
+        return {measure.table for measure in self._settled}
 
     def admits(self, contention: Contention, prepared: PreparedContention) -> bool:
         """Return whether to race a contention. This runs its requests one after the other."""
         if contention.twin and not write_differently(prepared.alone) and not contention.has_lock_per_user:
             self.skip(contention, SAME_FOR_ALL)
             return False
-        serial = prepared.testbed.run(*prepared.parts)
-        is_refused = refuses_second(serial, prepared.alone[1], contention.contended)
         if contention.scarcity is not None:
-            return is_refused
-        self._plain[contention.scenario] = (serial, prepared.alone[1])
+            return True
+        self._plain[contention.scenario] = (prepared.serial, prepared.alone[1])
+        is_refused = refuses_second(prepared.serial, prepared.alone[1], contention.contended)
         if is_refused and self._lets_both_pass:  # a double submit has got past the same check
             self.skip(contention, ALREADY_FOUND)
             return False
@@ -101,24 +144,29 @@ class Worklist:
         if contention.scarcity is None:
             self._settle(contention.scenario, races)
         elif any(race.harm.is_damage for race in new):
-            self._settled |= contention.contended
+            self._settled |= contention.scarcity.measures
+            self._decided.update(itertools.product(Scenario, contention.scarcity.measures))
+        elif isinstance(contention.scarcity, Scarcity) and contention.scarcity.is_remainder:
+            self._decided.add((contention.scenario, contention.scarcity.measure))
         return new
 
     def _dismissal(self, contention: Contention, harm: Harm) -> Rule | None:
         if contention.scarcity is not None and harm.subject in contention.contended and harm.is_damage:
             return None  # no earlier race has run into this limit
-        if harm.cause in self._causes or harm.subject in self._settled:
+        if harm.cause in self._causes or harm.subject in self._damaged_tables:
             return Rule.SAME_CAUSE
         if contention.scarcity is not None and harm.symptom in _MISCOUNTS:
             return Rule.LIMIT_HELD
         return None
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
-        """Mark the tables that these races have damaged as needing no further race.
+        """Mark what these races have damaged as needing no further race.
 
         If only one request should have written a table, the cause lies in the check that stops the other one.
         """
         for race in races:
             if race.harm.is_damage:
-                tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
-                self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
+                wrong = {Measure(change.table, change.column) for change in race.harm.extra + race.harm.missing}
+                for measure in wrong or {Measure(race.harm.subject)}:
+                    if not refuses_second(*self._plain[scenario], {measure.table}):
+                        self._settled.add(measure)
