@@ -89,7 +89,7 @@ def test_a_secret_setting_is_only_named():
 
 def test_a_note_costs_nothing():
     copy, crash = mock.Mock(), mock.Mock()
-    note = finding(rule=Rule.STATISTIC)
+    note = finding(rule=Rule.NO_EVIDENCE)
     assert RegressionTestWriter(copy, Options(), Results()).for_crash(note, crash) is note
     assert copy.mock_calls == crash.mock_calls == []
 

@@ -304,7 +304,9 @@ class RequestRace:
         references = [self.testbed.run(first, second, first)]
         if not self._is_symmetric:
             references.append(self.testbed.run(second, first, first))
-        if not is_broken(afterwards, references):
+        is_valid = any(race.baseline.answers[0].is_given_by(each.results[-1]) for each in references)
+        # A request that is refused in any case may be refused in other words.
+        if not is_broken(afterwards, references) or not (is_valid or afterwards.results[-1].has_failed):
             return race
         return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
 
