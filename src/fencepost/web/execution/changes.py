@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from fencepost.base.values import TIMESTAMP
 from fencepost.races.normalization import MaskedRow, State
-from fencepost.storage.sql.catalog import Catalog, Table
+from fencepost.storage.sql.catalog import Catalog, Comparison, Table
 from fencepost.web.data.recordings import SESSION_TABLES
 
 TIME = "<time>"
@@ -45,6 +45,8 @@ class Change:
     """Whether the column is part of a foreign key."""
     content: Mapping[str, str] = field(default_factory=dict, compare=False)
     """The cells of a new row, without its generated key, its references, its times and its NULLs."""
+    numbers: frozenset[str] = field(default=frozenset(), compare=False)
+    """The cells of that content which are numbers, and not just texts of digits."""
     parents: frozenset[tuple[str, str]] = field(default=frozenset(), compare=False)
     """The table and the key of each row that a new row refers to."""
 
@@ -143,11 +145,15 @@ def _table_changes(
                 yield Change(
                     ChangeType.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references
                 )
+    texts = {column.name for column in table.columns if column.comparison is Comparison.TEXT}
     for cells in added:
         ignored = references | {column for column in key if len(key) == 1 and is_random(cells.get(column, ""))}
         content = {path: text for path, text in cells.items() if path not in ignored and text not in (NULL, TIME, "")}
+        numbers = frozenset(path for path, text in content.items() if path not in texts and NUMBER.fullmatch(text))
         parents = frozenset(_parents(table, cells))
-        yield Change(ChangeType.INSERT, name, after=_describe(cells.items()), content=content, parents=parents)
+        yield Change(
+            ChangeType.INSERT, name, after=_describe(cells.items()), content=content, numbers=numbers, parents=parents
+        )
 
 
 def _parents(table: Table, cells: Mapping[str, str]) -> Iterator[tuple[str, str]]:

@@ -132,14 +132,18 @@ class Baseline:
         return self.parts[0].replayer.recording
 
     @cached_property
-    def repeats(self) -> list[RequestRun]:
-        """A twice in a row, and B twice in a row, as far as that can be replayed. They run only on demand."""
+    def repeats(self) -> dict[ActorPart, RequestRun]:
+        """Each request twice in a row, as far as that can be replayed. They run only on demand."""
         testbed = self.alone[0].testbed
-        runs = []
+        runs = {}
         for part in self.parts:
             with testbed.ignoring_obstacle([part]):
-                runs.append(testbed.run(part, part))
+                runs[part] = testbed.run(part, part)
         return runs
+
+    def refuses_repeat(self, actor: int) -> bool:
+        run = self.repeats.get(self.parts[actor])
+        return run is not None and not self.answers[actor].is_given_by(run.results[1])
 
     def accepted(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it got the response that it gets by itself."""

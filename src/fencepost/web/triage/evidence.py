@@ -18,24 +18,20 @@ from fencepost.web.execution.changes import (
     Changes,
     ChangeType,
     inserted_tables,
-    is_random,
     without_times,
 )
-from fencepost.web.execution.names import has_password, is_time_of_last_use
+from fencepost.web.execution.names import has_password
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.triage import values
 from fencepost.web.triage.baseline import Baseline, words_of, write_differently
 from fencepost.web.triage.failures import FailureCause, failure_of
-from fencepost.web.triage.harm import Harm, Proof
+from fencepost.web.triage.harm import Harm, Proof, writes_of
 
 
 def proof_of_race(harm: Harm, race: RequestRun, baseline: Baseline, scenario: Scenario) -> Proof | None:
     """Return the consequence of one symptom of a race, if it has any."""
     if harm.effect is not None:
-        # Who submits a form twice may get two mails. A unit without any input sends what was stored for others.
-        is_double_click = scenario is Scenario.DOUBLE_SUBMIT and bool(baseline.recording.typed_words)
-        is_expected = harm.symptom is Symptom.MAIL_TWICE and is_double_click
-        return None if is_expected else _repeated_effect(harm, baseline.recording)
+        return _repeated_effect(harm, baseline.recording) if _is_unasked_for(harm, race, baseline, scenario) else None
     if harm.symptom is Symptom.SERVER_ERROR:
         return Proof(Evidence.FAILED_REQUEST) if _fails_valid_request(race, baseline) else None
     proofs = [Proof(Evidence.DOUBLE_GAIN, row) for row in _gained_rows(harm, race, baseline)]
@@ -85,20 +81,39 @@ def _repeated_effect(harm: Harm, recording: RecordedUnit) -> Proof | None:
     return Proof(Evidence.REPEATED_EFFECT)
 
 
+def _is_unasked_for(harm: Harm, race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+    """Return whether a surplus effect is more than a second mail to someone who has sent a form twice.
+
+    A unit without any input is no form: it sends what was stored for others.
+    """
+
+    def count(run: RequestRun) -> int:
+        return sum(result.effect_names.count(harm.subject) for result in run.results)
+
+    if harm.symptom is not Symptom.MAIL_TWICE:
+        return True
+    if not baseline.recording.typed_words:
+        return True
+    return scenario is not Scenario.DOUBLE_SUBMIT and count(race) > max(map(count, baseline.serial))
+
+
 def _fails_valid_request(race: RequestRun, baseline: Baseline) -> bool:
     failure = failure_of(race)
     if failure is None:  # the application has chosen that answer
         return False
+    if failure.cause is FailureCause.STALE_ROW and not writes_of(baseline.serial[0], actor=1):
+        return False  # the row has gone, which a serial run only says more politely
     return failure.cause is FailureCause.DEADLOCK or all(all(baseline.accepted(run)) for run in baseline.serial)
 
 
 def _surplus_rows(harm: Harm, changes: Changes, correct: Sequence[RequestRun]) -> list[Change]:
-    """Return the wrong new rows of the tables that get more rows than in any correct run."""
+    """Return the wrong new rows of the tables that get more than in any correct run, without details."""
     allowed: Counter[str] = Counter()
     for run in correct:
         allowed |= inserted_tables(run.changes)
     surplus = inserted_tables(changes) - allowed
-    return sorted(row for row in harm.extra if row.verb is ChangeType.INSERT and row.table in surplus)
+    rows = [row for row in harm.extra if row.verb is ChangeType.INSERT and row.table in surplus]
+    return sorted(row for row in rows if not values.is_detail(row))
 
 
 def _gained_rows(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[Change]:
@@ -109,15 +124,14 @@ def _gained_rows(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[C
     if baseline.recording.intent is Intent.READ and not baseline.refuses_second:  # it only fills a cache
         return
     uses_up = any(each.verb is not ChangeType.INSERT for run in alone for each in without_times(run.changes))
-    for row in _surplus_rows(harm, race.changes, baseline.serial):
-        is_detail = any(is_random(key) for _, key in row.parents)  # of another new row, which counts in its place
-        is_paid_for = (uses_up or values.changes_to_parents(row, alone)) and not is_detail
+    for row in _surplus_rows(harm, race.changes, [*alone, *baseline.serial]):
+        is_paid_for = uses_up or values.changes_parent(row, alone)
         if not are_accepted:
             is_gain = bool(values.amounts_of(row)) and not values.is_record(row, alone)
-        elif values.is_checked_for(row, alone, serial) and not is_detail:
+        elif values.is_checked_for(row, alone, serial):
             is_gain = not values.is_visit(row, serial)
         else:
-            is_gain = bool(baseline.refuses_second or is_paid_for) and not values.is_record(row, alone)
+            is_gain = (baseline.refuses_second or is_paid_for) and not values.is_record(row, alone)
         if is_gain:
             yield row
 
@@ -134,6 +148,11 @@ def gains_beyond_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) 
 
 
 def _both_are_granted(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+    """Return whether two accepted requests have gained something other than a row. A mere deletion is no gain."""
+    verbs = [{change.verb for change in run.changes} for run in baseline.alone]
+    only_deletes = any(ChangeType.DELETE in each and ChangeType.UPDATE not in each for each in verbs)
+    if only_deletes and scenario is not Scenario.DOUBLE_SUBMIT and race.logins <= baseline.serial[0].logins:
+        return _admits_twice(race, baseline)
     return (bool(race.changes) and gains_beyond_rows(race, baseline, scenario)) or _admits_twice(race, baseline)
 
 
@@ -149,11 +168,11 @@ def _admits_twice(race: RequestRun, baseline: Baseline) -> bool:
     if refusal.reason is Reason.TOO_LATE:
         return True
     changes = without_times(race.changes)  # if there are no others, a time is the flag
-    flags = [each for each in changes if _is_decision(each, baseline) and not each.is_random and each.before != TIME]
-    deletes = any(each.verb is ChangeType.DELETE for each in changes)
+    flags = [each for each in changes if _is_decision(each, baseline)]
+    undoes = any(each.verb is ChangeType.DELETE or each.before == TIME for each in changes)
     is_account = all(has_password(race.testbed.seed.catalog.tables[table]) for table in race.data_tables)
     is_redirected = all(each.response and each.response.is_redirect for each in race.results)
-    return bool(flags or not changes) and not (deletes or is_account or (is_redirected and not refusal.is_redirect))
+    return bool(flags or not changes) and not (undoes or is_account or (is_redirected and not refusal.is_redirect))
 
 
 def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[Change]:
@@ -166,29 +185,32 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
     are_accepted = all(baseline.accepted(race))
     for change in sorted(harm.extra + harm.missing):
         if change.verb is ChangeType.INSERT:
-            is_wrong = (
-                are_accepted and values.has_computed_number(change, alone) and not values.is_record(change, alone)
-            )
+            is_secondary = values.is_record(change, alone) or (values.is_detail(change) and not change.numbers)
+            is_wrong = are_accepted and values.has_computed_number(change, alone) and not is_secondary
         elif (change.table, change.row) in deleted or values.is_bookkeeping(change, alone, changes, expected):
             is_wrong = False
         else:
             is_wrong = (
                 (are_accepted and change.cell not in written and _is_decision(change, baseline))
                 or values.is_computed(change, alone, [race, *baseline.serial])
-                or (change.is_numeric and values.is_computed(change, alone, baseline.repeats))
+                or (change.is_numeric and values.is_computed(change, alone, baseline.repeats.values()))
             )
         if is_wrong:
             yield change
 
 
 def _is_decision(change: Change, baseline: Baseline) -> bool:
-    """Return whether a request by itself sets a state, such as "paid", that its user has not typed."""
-    if change.verb is not ChangeType.UPDATE or is_time_of_last_use(change):
+    """Return whether a request by itself sets a state, such as "paid", that its user has not typed.
+
+    A time or a reference is such a state only if the request is refused once it is set.
+    """
+    if change.verb is not ChangeType.UPDATE or change.is_random:
         return False
-    return any(
-        change in run.changes and not values.is_typed(change.column, change.after, part.replayer.recording.typed_words)
-        for part, run in zip(baseline.parts, baseline.alone, strict=True)
-    )
+    for actor, (part, run) in enumerate(zip(baseline.parts, baseline.alone, strict=True)):
+        is_typed = values.is_typed(change.column, change.after, part.replayer.recording.typed_words)
+        if change in run.changes and not is_typed and (values.is_state(change) or baseline.refuses_repeat(actor)):
+            return True
+    return False
 
 
 def _is_information(missing: Change, recording: RecordedUnit, retried: RequestRun, once: RequestRun) -> bool:

@@ -4,7 +4,8 @@
 - It is *computed* if it depends on what another request has left. That shows when the requests run in a row: a counter
   then gets a value that neither of them stores by itself.
 - An *amount* is a number that is neither a key, nor a position in a list, nor a statistic.
-- A *record* is a new row that only repeats a change of its parent, as an entry in a history does.
+- A *record* is a new row that only repeats a change of another row, as an entry in a history does.
+- A *detail* is a new row that belongs to another new row. It is one too many only if its parent is.
 """
 
 import re
@@ -19,6 +20,7 @@ from fencepost.web.execution.changes import (
     TIME,
     Change,
     Changes,
+    ChangeType,
     assigned_columns,
     cells_of,
     is_random,
@@ -29,6 +31,9 @@ from fencepost.web.execution.names import is_position, is_statistic
 from fencepost.web.execution.testbed import RequestRun, queried_by
 
 _BOOLEANS = ("t", "f")
+_SERIAL_NUMBER = re.compile(r"[\w./#-]*\d")
+_STATE = re.compile(r"[\w -]{1,30}|-?[\d.]+")
+_ASKS_FOR_EXISTENCE = re.compile(r"\b(LIMIT|EXISTS|COUNT)\b", re.IGNORECASE)
 _WHERE = re.compile(r"\bWHERE\b", re.IGNORECASE)
 
 
@@ -38,6 +43,11 @@ def is_typed(column: str, text: str, typed: Words) -> bool:
         field = column.removesuffix("_id")
         return words_in(field) <= typed or field.replace("_", "").lower() in typed
     return words_in(text) <= typed
+
+
+def is_state(change: Change) -> bool:
+    """Return whether an update sets a flag, a number or a status, rather than a reference, a time or free text."""
+    return not change.is_reference and bool(_STATE.fullmatch(change.after))
 
 
 def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[RequestRun]) -> bool:
@@ -55,13 +65,15 @@ def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[
 def has_computed_number(row: Change, alone: Sequence[RequestRun]) -> bool:
     """Return whether a new row has a number, such as that of an invoice, that no request stores by itself."""
     usual = [each.content for run in alone for each in run.changes if each.table == row.table and each.content]
-    numbered = {path: text for path, text in row.content.items() if re.search(r"\d", text) and not is_position(path)}
+    numbered = {
+        path: text for path, text in row.content.items() if _SERIAL_NUMBER.fullmatch(text) and not is_position(path)
+    }
     return bool(usual) and any(all(each.get(path) != text for each in usual) for path, text in numbered.items())
 
 
 def amounts_of(row: Change) -> dict[str, str]:
     """Return the amounts of a new row that are not zero, by column."""
-    numbers = {path: text for path, text in row.content.items() if NUMBER.fullmatch(text) and Decimal(text)}
+    numbers = {path: text for path, text in row.content.items() if path in row.numbers and Decimal(text)}
     return {path: text for path, text in numbers.items() if not is_position(path) and not path.endswith("_id")}
 
 
@@ -88,6 +100,8 @@ def is_checked_for(row: Change, alone: Sequence[RequestRun], serial: RequestRun)
     A row without a key or a parent is a singleton, which only the very first requests can race for.
     """
     found = [each for run in alone for each in lookups(run, row.table)]
+    if is_record(row, alone):  # a view may load the whole history just to show it
+        found = [each for each in found if _ASKS_FOR_EXISTENCE.search(each.request.text)]
     stacks = {each.request.stack for each in found if row.parents or _WHERE.search(each.request.text)}
     return any(
         each.actor == 1 and each.request.stack in stacks and row.table in each.effects.tables
@@ -95,20 +109,26 @@ def is_checked_for(row: Change, alone: Sequence[RequestRun], serial: RequestRun)
     )
 
 
-def changes_to_parents(row: Change, alone: Sequence[RequestRun]) -> list[Change]:
-    """Return the updates of the rows that a new row refers to."""
-    return [each for run in alone for each in run.changes if (each.table, each.row) in row.parents]
+def is_detail(row: Change) -> bool:
+    return any(is_random(key) for _, key in row.parents)
+
+
+def changes_parent(row: Change, alone: Sequence[RequestRun]) -> bool:
+    """Return whether a request changes a row that its new row refers to."""
+    return any((each.table, each.row) in row.parents for run in alone for each in run.changes)
 
 
 def is_record(row: Change, alone: Sequence[RequestRun]) -> bool:
-    """Return whether a new row has the new value of its parent, and no amount or secret of its own."""
+    """Return whether a new row repeats the new value of another row, and has no amount or secret of its own."""
 
     def copies(path: str, change: Change, value: str) -> bool:
         if change.is_numeric or value in _BOOLEANS:  # these are equal by chance unless the names match, too
             return change.column in path and row.content[path] == value
-        return not change.is_reference and Words() < words_in(value) <= words_in(row.content[path])
+        return not (change.is_reference or value in (NULL, TIME)) and Words() < words_in(value) <= words_in(
+            row.content[path]
+        )
 
-    updates = changes_to_parents(row, alone)
+    updates = [each for run in alone for each in run.changes if each.verb is ChangeType.UPDATE]
     new = {path for path in row.content for each in updates if copies(path, each, each.after)}
     old = {path for path in row.content for each in updates if copies(path, each, each.before)}
     return bool(new) and amounts_of(row).keys() <= new | old and not any(map(is_random, row.content.values()))
