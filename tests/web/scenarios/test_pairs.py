@@ -27,6 +27,7 @@ EXPECTED = {
     ("open_stand", "stamp_permit"): "locks market_permit and then market_stand",
     ("transfer",): "they deadlock, since they lock rows of market_till in opposite orders",
 }
+NOTES = {("edit_sign",), ("add_jar", "remove_shelf")}
 
 
 def views_of(endpoints):
@@ -34,8 +35,10 @@ def views_of(endpoints):
 
 
 def check_findings(outcome):
-    messages = {views_of(each["endpoints"]): each["message"] for each in outcome.report["findings"] if each["harmful"]}
+    pairs = [each for each in outcome.report["findings"] if each["harmful"] or each["scenario"] == "pair"]
+    messages = {views_of(each["endpoints"]): each["message"] for each in reversed(pairs)}
     assert messages.keys() == EXPECTED.keys()
+    assert {views_of(each["endpoints"]) for each in pairs if each["harmful"]} == EXPECTED.keys() - NOTES
     for views, text in EXPECTED.items():
         assert text in messages[views]
     (unstaged,) = outcome.report["pairs"]["not_staged"]
@@ -64,7 +67,8 @@ def test_the_tests_may_run_on_postgresql_and_in_different_workers(project, monke
 @pytest.mark.slow
 def test_the_regression_tests_of_pairs_pass_after_the_fixes(project):
     market = project("django_pairs")
-    market.keep_regression_tests(market.run("-k", "paying or canceling or opening or stamping or the_title or color"))
+    tests = "paying or canceling or opening or stamping or the_title or color"
+    market.keep_regression_tests(market.run("-k", tests, "-o", "fencepost_errors=lost-update"))
     failures, passes = market.run_regression_tests()
     assert (len(failures), passes) == (3, 0)
     market.edit(

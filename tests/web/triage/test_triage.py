@@ -59,6 +59,7 @@ def test_the_rank_follows_the_consequence(project):
         "POST /minor/trail_that_is_read": {("duplicate-rows", None), ("half-done", None)},
         "POST /serious/trail_that_is_checked": {("duplicate-rows", "double-gain")},
         "POST /serious/parcel": {("duplicate-rows", "double-gain")},
+        "POST /minor/digits_in_trail": {("duplicate-rows", None), ("half-done", None)},
         "POST /serious/ledger": {("duplicate-rows", "double-gain"), ("half-done", "lost-data")},
         "POST /minor/redirect": {("accepted-twice", None)},
         "POST /serious/admission": {("accepted-twice", "double-gain")},

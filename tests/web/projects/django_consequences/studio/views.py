@@ -70,6 +70,10 @@ def serious_redirect_that_varies(request):
     return HttpResponseRedirect("/first" if Album.objects.get().track_count == 4 else "/later")
 
 
+def minor_digits_in_trail(request):
+    return release(lambda album: Milestone.objects.create(album=album, what="500", new_stage=2))
+
+
 def serious_ledger(request):
     return release(lambda album: Advance.objects.create(album=album, what="released", cents=500))
 
