@@ -91,7 +91,10 @@ def compact_lines(diagnostic: Diagnostic, *, width: int | None, remarks: Sequenc
         lines += timeline_lines(diagnostic, width or COMPACT_WIDTH, is_stacked=True)
     if difference := diagnostic.difference:
         actual, expected = compare_values(difference)
-        lines.append(_sentence(difference, elide(actual), [elide(value) for value in expected]))
+        sentence = _sentence(difference, actual, expected)
+        if sentence.cell_len > (width or COMPACT_WIDTH):
+            sentence = _sentence(difference, elide(actual), [elide(value) for value in expected])
+        lines.append(sentence)
     return lines + [line for remark in remarks for line in remark.lines(width)]
 
 
