@@ -20,7 +20,7 @@ def verdicts_of(outcome, scenario):
 
 def test_a_celery_task_is_run_as_its_configuration_allows(project):
     outcome = project("django_workers").run("--fencepost-pairs=0", "test_celery.py")
-    assert len(outcome.examined) == 12
+    assert len(outcome.examined) == 13
     assert verdicts_of(outcome, "double_submit") == {
         f"{CELERY}early_ack": ("effect-twice", "harm"),
         f"{CELERY}collides": ("server-error", "exception"),
@@ -28,6 +28,7 @@ def test_a_celery_task_is_run_as_its_configuration_allows(project):
     }
     assert verdicts_of(outcome, "crash") == {
         f"{CELERY}late_ack": ("effect-twice", "harm"),
+        f"{CELERY}pid_lock": ("effect-twice", "harm"),
         f"{CELERY}retried": ("effect-twice", "harm"),
         f"{CELERY}count_reminder": ("applied-twice", "harm"),
     }

@@ -30,6 +30,7 @@ from fencepost.web.replay.messages import (
     InjectedError,
     Keeping,
     MockedLock,
+    Probing,
     QueuedTask,
     RedisPacket,
     Responded,
@@ -106,6 +107,7 @@ class SharedState:
     begun: int = 0
     """How many replays have begun."""
     ended: int = 0
+    ended_pids: set[int] = field(default_factory=set)
 
 
 class Relay:
@@ -163,6 +165,8 @@ class Relay:
         with replay as channel:
             while True:
                 message = receive(channel)
+                if isinstance(message, Responded | Crash):
+                    self._shared.ended_pids.add(message.pid)
                 if isinstance(message, Responded):
                     part.replayer.note_loaded(message.loaded)
                     if message.file_failure is not None:
@@ -176,9 +180,11 @@ class Relay:
                     return _TIMED_OUT if self._polls > MAX_POLLS else None
                 channel.send(self._reply_to(message))
 
-    def _reply_to(self, message: _Question | Taking | Keeping | Retrying) -> object:
-        """Return the reply to a message, or a fault. ``Taking`` and ``Keeping`` are bookkeeping, and get no fault."""
+    def _reply_to(self, message: _Question | Probing | Taking | Keeping | Retrying) -> object:
+        """Return the reply to a message, or a fault. A message that is only bookkeeping gets no fault."""
         match message:
+            case Probing():
+                return message.pid in self._shared.ended_pids
             case Taking():
                 return self._shared.undelivered.pop(self._part.replayer, ())
             case Keeping():

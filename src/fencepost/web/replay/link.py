@@ -46,7 +46,7 @@ class Link:
             except (EOFError, OSError):
                 _exit(1)
             if isinstance(reply, Crash):
-                self.end(reply)
+                self.end(Crash())
             if isinstance(reply, InjectedError):
                 raise reply
             return reply

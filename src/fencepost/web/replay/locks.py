@@ -1,14 +1,16 @@
 """Makes a step of each use of a lock that is neither in the database, nor in a cache, nor in Redis."""
 
+import errno
 import functools
+import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.link import Link
-from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey
+from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey, Probing
 
 _FREE = CacheEntry(None)
 _HELD = CacheEntry(b"", expires_at=0)
@@ -25,6 +27,25 @@ def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
     link.ask(CacheAccess(operation, key.location, (key.name,), request_stack(), owner="fcntl"))
     yield
     link.ask(CacheChange({key: _FREE}))
+
+
+def answer_probes(link: Link) -> None:
+    """Let ``os.kill(pid, 0)`` tell whether the holder of a PID file is alive.
+
+    The sandbox may deny that for a replay which is running, and one that has ended exists until it is reaped.
+    """
+    kill = os.kill
+
+    def probing(pid: int, signal: int, /) -> None:
+        if signal:
+            kill(pid, signal)
+        elif link.ask(Probing(pid)):
+            raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH))
+        else:
+            with suppress(PermissionError):
+                kill(pid, 0)
+
+    patch_permanently(os, "kill", probing)
 
 
 def share_huey_locks(link: Link) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from posix import getpid  # tests may replace that of `os`
 from typing import NamedTuple
 
 from fencepost.findings.traces import EffectCall
@@ -167,6 +168,13 @@ class Taking:
 
 
 @dataclass(frozen=True)
+class Probing:
+    """The application asks whether a process exists. The reply says whether it is a replay that has ended."""
+
+    pid: int
+
+
+@dataclass(frozen=True)
 class Keeping:
     """Stores the messages that the queue delivers if the replay dies from now on."""
 
@@ -204,12 +212,16 @@ class Responded:
     outcome: Outcome
     loaded: Sequence[Loadable]
     file_failure: FileFailure | None = None
+    pid: int = field(default_factory=getpid, kw_only=True)
     violations: Violations = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
 class Crash:
     """A reply that ends the replay at once, without running any handler of the application."""
+
+    pid: int = field(default_factory=getpid)
+    """The sender. The replay confirms its end with a message of its own."""
 
 
 class InjectedError(Exception):

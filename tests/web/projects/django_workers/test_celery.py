@@ -8,7 +8,7 @@ from depot import celery_tasks
     "name",
     [
         *("early_ack", "nightly", "locked_early_ack", "late_ack", "late_ack_with_key", "count_reminder"),
-        *("retried", "collides", "collides_and_retries", "file_lock"),
+        *("retried", "collides", "collides_and_retries", "file_lock", "pid_lock"),
     ],
 )
 def test_eager(pk, name):

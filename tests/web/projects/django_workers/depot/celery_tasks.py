@@ -1,4 +1,7 @@
+import contextlib
 import fcntl
+import os
+from pathlib import Path
 
 from celery import Celery, Task
 from django.core.cache import cache
@@ -89,6 +92,17 @@ def file_lock(pk):
     with open("billing.lock", "w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         billing.collect(pk)
+
+
+@app.task(acks_late=True)
+def pid_lock(pk):
+    lock = Path("billing.pid")
+    with contextlib.suppress(OSError):
+        os.kill(int(lock.read_text()), 0)
+        return
+    lock.write_text(str(os.getpid()))
+    billing.collect(pk)
+    lock.unlink()
 
 
 @app.task
