@@ -1,5 +1,7 @@
 """All uses of pytest's private attributes. See ``fencepost.base.private``."""
 
+import ast
+from collections.abc import Mapping
 from typing import Any
 
 import pytest
@@ -30,6 +32,15 @@ def copy_node_id(source: pytest.Item, target: pytest.Item) -> None:
             setattr(target, name, getattr(source, name))
     if target.nodeid != source.nodeid:
         raise PYTEST.lacks(" or ".join(f"Item.{name}" for name in _NODE_ID_ATTRIBUTES))
+
+
+def has_rewritten_asserts(namespace: Mapping[str, object]) -> bool:
+    """Return whether pytest has rewritten the assertions of the module with these globals."""
+    return "@pytest_ar" in namespace
+
+
+def rewrite_asserts(module: ast.Module, source: str, path: str, config: pytest.Config) -> None:
+    PYTEST.get(PYTEST.module("_pytest.assertion.rewrite"), "rewrite_asserts")(module, source.encode(), path, config)
 
 
 def replaced_attributes(patcher: pytest.MonkeyPatch) -> list[tuple[Any, str, Any]]:

@@ -85,3 +85,31 @@ def store_cache_entry(cache: Any, key: str, value: object, expires_at: float | N
     else:
         cache._cache[key] = value
         cache._expire_info[key] = expires_at
+
+
+def related_instances(instance: Any) -> dict[str, Any]:
+    """Return the instances that a model instance has loaded through its relations, by the name of each."""
+    return dict(DJANGO.get(instance._state, "fields_cache"))
+
+
+def replace_related_instances(instance: Any, related: dict[str, Any]) -> None:
+    instance._state.fields_cache = related
+    vars(instance).pop("_prefetched_objects_cache", None)
+
+
+def forget_results(query_set: Any) -> None:
+    DJANGO.require(query_set, "_result_cache", "_prefetch_done")
+    query_set._result_cache = None
+    query_set._prefetch_done = False
+
+
+def is_in_own_transaction() -> bool:
+    """Return whether this thread is within an ``atomic`` block other than those that isolate a ``TestCase``."""
+    database = sys.modules.get("django.db")
+    connection = existing_connection(database.connections, "default") if database else None
+    return any(not DJANGO.get(block, "_from_testcase") for block in getattr(connection, "atomic_blocks", ()))
+
+
+def forget_sync_thread() -> None:
+    """Make asgiref forget the thread that waits in ``async_to_sync``, as that of an async test does."""
+    importlib.import_module("asgiref.sync").AsyncToSync.executors.current = None

@@ -1,5 +1,6 @@
 """Finds the lines of the application that lead to a statement or an effect, without those of the test."""
 
+import contextlib
 import functools
 import sys
 from collections.abc import Callable, Iterator
@@ -12,7 +13,7 @@ from fencepost.program.attributes import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 from fencepost.web.adapters import django_private, sqlalchemy_private
 
-_ENTRY_POINTS = "fencepost.web.adapters.frameworks."
+_ENTRY_POINTS = ("fencepost.web.adapters.frameworks.", "fencepost.web.adapters.direct.")
 _VIEW_CALLERS = frozenset(
     {
         ("fencepost.web.adapters.tasks.base", "_attempt"),
@@ -38,6 +39,8 @@ _irrelevant_paths: set[str] = set()
 _awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=())
 """The lines that wait for ``sync_to_async``, through which Django's asynchronous methods execute their statements."""
 
+_default_stack: ContextVar[CallStack] = ContextVar("default_stack", default=())
+
 
 def request_stack() -> CallStack:
     """Return the call sites between the start of the current request and the caller."""
@@ -62,7 +65,17 @@ def request_stack() -> CallStack:
             sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
         elif module not in _LANDMARK_MODULES and code.co_filename == path:
             _irrelevant_paths.add(code.co_filename)
-    return tuple(sites)
+    return tuple(sites) or _default_stack.get()
+
+
+@contextlib.contextmanager
+def on_behalf_of(stack: CallStack) -> Iterator[None]:
+    """Give this stack to the statements within the context that no line of the application leads to."""
+    token = _default_stack.set(stack)
+    try:
+        yield
+    finally:
+        _default_stack.reset(token)
 
 
 def tracking_awaits() -> patched:

@@ -65,6 +65,10 @@ class Job:
         return all(request.is_partner for request in self.requests)
 
     @property
+    def is_discovered(self) -> bool:
+        return any(request.is_discovered for request in self.requests)
+
+    @property
     def is_survey(self) -> bool:
         """Whether only the footprint is wanted."""
         return self.is_other_payload or self.is_partner

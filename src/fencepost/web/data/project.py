@@ -1,6 +1,39 @@
-"""The location of the project under test."""
+"""The location of the project under test, and which files are its own."""
 
+import functools
+import glob
 import os
+import re
+
+from fencepost.findings.paths import installed_path, path_within
+from fencepost.program.call_sites import INSTALLED_PACKAGES
 
 PROJECT_DIRECTORY = os.path.abspath(os.curdir)
 """Where pytest has started. It is read when the plugin is imported, since a test may change the working directory."""
+
+_TEST_FILE = re.compile(r"(^|/)(tests?/|(conftest|tests|test_\w*|\w*_test)\.py$)")
+_SET_UP_FILE = re.compile(r"(^|/)(\w*factories|fixtures|testing|test_?utils|test_?helpers|migrations)(/|\.py$)")
+
+
+@functools.cache
+def is_library_file(path: str) -> bool:
+    """Return whether a file is installed, and has no source in the project as under tox. That may be in ``src``."""
+    if INSTALLED_PACKAGES not in path:
+        return False
+    name = glob.escape(_name_of(path))
+    return not any(glob.glob(pattern, root_dir=PROJECT_DIRECTORY) for pattern in (name, f"*/{name}"))
+
+
+@functools.cache
+def is_test_file(path: str) -> bool:
+    return bool(_TEST_FILE.search(_name_of(path)))
+
+
+@functools.cache
+def is_set_up_file(path: str) -> bool:
+    """Return whether a file is named like one that only prepares a database, although it may be shipped."""
+    return bool(_SET_UP_FILE.search(_name_of(path)))
+
+
+def _name_of(path: str) -> str:
+    return installed_path(path) or path_within(path, PROJECT_DIRECTORY) or path

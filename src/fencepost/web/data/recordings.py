@@ -106,6 +106,7 @@ class RecordedUnit:
     """The keys that it has used on a real server. A checkpoint has those of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
     """The names of the invariants that apply to its test."""
+    is_discovered: bool = False
     is_partner: bool = False
     """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
 from fencepost.web.data.rules import Rule
+from fencepost.web.data.units import FunctionName
 
 
 @dataclass(frozen=True)
@@ -59,6 +60,8 @@ class EndpointResult:
     """Whether a request has written sessions and nothing else. That does not count as writing."""
     test_to_accept: str = ""
     """A test in which it has met an obstacle."""
+    discovered: FunctionName | None = None
+    """Its function, if it is an endpoint only because a test calls that."""
 
     @property
     def is_examined(self) -> bool:
@@ -66,8 +69,12 @@ class EndpointResult:
         return bool(self.examined_requests or self.explorations)
 
     def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
-        """Return the obstacles that keep a run from passing, as long as the user has not accepted them."""
-        tolerated = {Tolerance.ALWAYS, Tolerance.IF_EXAMINED} if self.is_examined else {Tolerance.ALWAYS}
+        """Return the obstacles that keep a run from passing, as long as the user has not accepted them.
+
+        Production may never call a discovered function as its test does, so it need not be examined.
+        """
+        is_enough = self.is_examined or self.discovered is not None
+        tolerated = {Tolerance.ALWAYS, Tolerance.IF_EXAMINED} if is_enough else {Tolerance.ALWAYS}
         blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
         return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
 
@@ -79,6 +86,7 @@ class EndpointResult:
         self.skips |= other.skips
         self.dismissals += other.dismissals
         self.test_to_accept = self.test_to_accept or other.test_to_accept
+        self.discovered = self.discovered or other.discovered
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)
 
@@ -155,6 +163,10 @@ class Results:
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """The invariants that fail for some request even without a race or a crash, each with an example."""
+    reached: set[FunctionName] = field(default_factory=set)
+    """The functions through which a unit has written that was not discovered."""
+    calls: set[tuple[str, FunctionName]] = field(default_factory=set)
+    """The discovered endpoints, each with a function through which it has written."""
 
     @property
     def is_complete(self) -> bool:
@@ -166,6 +178,13 @@ class Results:
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
+
+    def remove_endpoint(self, name: str) -> None:
+        del self.endpoints[name]
+        self.findings = [finding for finding in self.findings if name not in finding.endpoints]
+        self.pairs.raced = {pair for pair in self.pairs.raced if name not in pair}
+        self.pairs.unstaged = {pair: why for pair, why in self.pairs.unstaged.items() if name not in pair}
+        self.pairs.left_out = {pair for pair in self.pairs.left_out if name not in pair}
 
     def attribute_to(self, test: str) -> None:
         """Take note that these are the results of one test."""
@@ -185,6 +204,8 @@ class Results:
         self.has_deselected_tests |= other.has_deselected_tests
         self.has_failed_tests |= other.has_failed_tests
         self.excluded |= other.excluded
+        self.reached |= other.reached
+        self.calls |= other.calls
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)
         self.checked_invariants |= other.checked_invariants

@@ -63,6 +63,7 @@ class Rule(Enum):
     REQUEUED = Rank.DISMISSED, "a retry queues a task again, or resends a mail, although nothing was rolled back"
     LIMIT_HELD = Rank.DISMISSED, "a limit that Fencepost has lowered holds, and only the refused request is miscounted"
     SAME_CAUSE = Rank.DISMISSED, "another race of the same request already has a finding with the same cause"
+    SAFE_CALLER = Rank.DISMISSED, "a test calls the function directly, but a caller of it passes the same scenarios"
     UNCONFIRMED = Rank.DISMISSED, "the schedule does not do the same harm when it is run again"
 
     def __init__(self, rank: Rank, description: str) -> None:

@@ -1,7 +1,7 @@
-"""The unit of work: an HTTP request, a task, a command, or a function that the user has named.
+"""The unit of work: an HTTP request, a task, a command, or a function.
 
 An adapter watches the tests for one sort of unit, and says in the terms of this module how it has ended and how
-production may run it. ``frameworks`` has the adapters for HTTP, and ``tasks`` has the others. Nothing else knows what
+production may run it. The adapters are in ``frameworks``, ``tasks`` and ``direct``. Nothing else knows what
 a status code is, or a worker. Since most units are requests, the rest of the plugin speaks of a *request* for any of
 them, and calls its name an *endpoint*.
 """
@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from fencepost.program.call_sites import CallStack
 
@@ -71,6 +71,13 @@ class Reason(Enum):
     LOGGED_OUT = auto()
     POSTPONED = auto()
     """Its queue is going to run it again."""
+
+
+class FunctionName(NamedTuple):
+    """The file and the qualified name of a function, as a stack has them."""
+
+    path: str
+    name: str
 
 
 class ViewClass(NamedTuple):
@@ -176,6 +183,7 @@ class Production:
     commit_injected: Callable[[], Awaitable[None]]
     """Commits a session that the test has injected in place of the dependency that would commit."""
     broker: Broker | None = None
+    new_session: Callable[..., Any] | None = None
 
 
 class Unit(Protocol):
@@ -187,6 +195,10 @@ class Unit(Protocol):
     @property
     def endpoint(self) -> str:
         """Its name, such as ``POST /orders/<id>/pay``, ``POST /graphql (pay)`` or ``task shop.tasks.charge``."""
+
+    @property
+    def discovered(self) -> FunctionName | None:
+        """Its function, if it is a unit only because a test calls that; see ``recording/discovery.py``."""
 
     @property
     def intent(self) -> Intent: ...
@@ -205,6 +217,9 @@ class Unit(Protocol):
     @property
     def outcome(self) -> Outcome | None:
         """Its outcome in the test, without a body. None if an exception has reached the test."""
+
+    def before_checkpoint(self) -> None:
+        """Note what a replay needs to know of the test's database, which no fork can read."""
 
     def replay(self, production: Production) -> Outcome:
         """Run it. This is called in a fork that was made before the application saw it."""

@@ -18,7 +18,7 @@ from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
-from fencepost.web.data.units import Retry, UnitKind
+from fencepost.web.data.units import Retry
 from fencepost.web.examiner.notes import HarmfulT, Note, is_open
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
@@ -93,7 +93,7 @@ class Examination:
             for task in early_tasks(once):
                 self._start_early(part, once, task)
 
-        if race is None or recording.kind is not UnitKind.REQUEST:  # only a request has a user
+        if race is None or not recording.kind.has_caller:  # nobody competes with a task for the last item
             return
         worklist = Worklist(race.baseline, race.found)
         for contention in worklist.contentions(self._copy):

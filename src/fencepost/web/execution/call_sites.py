@@ -2,19 +2,15 @@
 
 import ast
 import functools
-import glob
 import linecache
-import re
 from collections.abc import Iterator
 
-from fencepost.findings.paths import short_path
-from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
-from fencepost.web.data.project import PROJECT_DIRECTORY
+from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.web.data.project import is_library_file, is_test_file
 from fencepost.web.data.units import ViewClass
 
 _MODEL_METHODS = ("save", "delete")
 """The methods through which Django writes each instance."""
-_TEST_FILE = re.compile(r"(^|/)(tests?/|(conftest|tests|test_\w*|\w*_test)\.py$)")
 
 
 def application_sites(stack: CallStack) -> CallStack:
@@ -25,7 +21,7 @@ def application_sites(stack: CallStack) -> CallStack:
     sites = []
     has_left_tests = False
     for site in reversed(stack):
-        is_of_tests = bool(_TEST_FILE.search(short_path(site.path)))
+        is_of_tests = is_test_file(site.path)
         if is_in_library(site) or (is_of_tests and has_left_tests):
             continue
         sites.append(site)
@@ -52,14 +48,7 @@ def without_overrides(stack: CallStack) -> CallStack:
 
 
 def is_in_library(site: CallSite) -> bool:
-    return INSTALLED_PACKAGES in site.path and not _has_source_in_project(site.path)
-
-
-@functools.cache
-def _has_source_in_project(installed_file: str) -> bool:
-    """Return whether an installed file is the project's own, as under tox. Its source may be in ``src`` or the like."""
-    name = glob.escape(short_path(installed_file))
-    return any(glob.glob(pattern, root_dir=PROJECT_DIRECTORY) for pattern in (name, f"*/{name}"))
+    return is_library_file(site.path)
 
 
 def hands_on(site: CallSite) -> bool:

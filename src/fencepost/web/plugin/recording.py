@@ -69,10 +69,11 @@ class RecordingHooks:
         return result
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self) -> Generator[None, object, object]:
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
         self._recorder.is_in_fixture = False
         try:
-            return (yield)
+            with self._recorder.watching(item):
+                return (yield)
         finally:
             self._recorder.is_in_fixture = True
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import sys
 import threading
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
@@ -9,7 +10,8 @@ from contextvars import ContextVar
 from dataclasses import replace
 from pathlib import Path
 from posix import getpid  # tests may replace that of `os`
-from types import ModuleType
+from types import FrameType, ModuleType
+from typing import Any
 
 import pytest
 
@@ -17,13 +19,15 @@ from fencepost.base.declarations import is_invariant
 from fencepost.base.private import UnsupportedRelease, patched_on_import
 from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
+from fencepost.web.adapters.direct import django_views, named
+from fencepost.web.adapters.direct.rewriting import CallWatch
 from fencepost.web.adapters.frameworks import django as django_requests
-from fencepost.web.adapters.frameworks import django_views, flask, starlette
+from fencepost.web.adapters.frameworks import flask, starlette
 from fencepost.web.adapters.orms import django as django_orm
 from fencepost.web.adapters.orms import sqlalchemy
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.orms.sqlalchemy_sessions import noticing_set_up
-from fencepost.web.adapters.tasks import celery, commands, django_tasks, dramatiq, functions, huey, rq
+from fencepost.web.adapters.tasks import celery, commands, django_tasks, dramatiq, huey, rq
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit, without_operation
@@ -31,6 +35,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
 from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
+from fencepost.web.recording.discovery import NO_CHECKPOINT, Discovery, arranges
 from fencepost.web.recording.handoffs import Handoffs
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.replay.checkpoint import Checkpoint
@@ -42,6 +47,9 @@ READERS_PER_QUERY = 3
 """How many requests with the same query may become readers. The first ones may be refused, or find no rows."""
 
 _WRITES_LATE = "only writes in another thread, after it has ended; let its test run that work at once"
+_UNWATCHED = (
+    "some tests differ from their source, as under typeguard, so the functions that they call were not examined"
+)
 
 
 class Recorder:
@@ -79,7 +87,10 @@ class Recorder:
         self._readers: list[Follower] = []
         self._queries: Counter[Hashable] = Counter()
         self._ordinals: Counter[str] = Counter()
-        self._direct_calls = django_views.DirectCalls(self.record, lambda: self.test_file)
+        self._views = django_views.DirectViews(self.record, lambda: self.test_file)
+        self._discovery = Discovery(self.record, self._views)
+        self._functions_called: list[RequestTrace] = []
+        """The writing calls of discovered functions in this test, which may yet turn out to arrange it."""
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -88,12 +99,12 @@ class Recorder:
             stack.enter_context(self._handoffs.followed())
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(self._hooked(framework.MODULE, functools.partial(framework.hook, self.record)))
-            stack.enter_context(self._hooked(django_views.MODULE, self._direct_calls.hook))
+            stack.enter_context(self._hooked(django_views.MODULE, self._views.hook))
             for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
                 for module in adapter.MODULES:
                     stack.enter_context(self._hooked(module, functools.partial(adapter.hook, self.record)))
             for path in self._functions:
-                stack.enter_context(functions.hook(self.record, path))
+                stack.enter_context(named.hook(self.record, path))
             for orm in (django_orm, sqlalchemy):
                 stack.enter_context(self._hooked(orm.MODULE, functools.partial(orm.hook, self.trace)))
             for module in redis.MODULES:
@@ -104,11 +115,25 @@ class Recorder:
         """Hook into a module. Its import must succeed in any release, so that the tests keep their results."""
         return patched_on_import(module, hook, lambda error: self.results.failures.append(str(error)))
 
+    @contextlib.contextmanager
+    def watching(self, test: pytest.Item) -> Iterator[None]:
+        """Record the functions and views that a test calls itself within the context."""
+        self.test_file = str(test.path)
+        with CallWatch(test, self._intercept) as watch:
+            if not watch.sees_test:
+                self.results.caveats.add(_UNWATCHED)
+            yield
+
+    def _intercept(self, callee: Any, caller: FrameType) -> Any:
+        has_orm = django_orm.MODULE in sys.modules or sqlalchemy.MODULE in sys.modules
+        return self._discovery.intercept(callee, caller, self.test_file) if has_orm and not self._active else callee
+
     def take_candidates(self) -> list[Candidate]:
         """Return the candidates since the last call. The caller must close them."""
         with self._lock:
             candidates, self._candidates = self._candidates, []
             self._ordinals.clear()
+            self._functions_called.clear()
             self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
 
@@ -126,7 +151,7 @@ class Recorder:
             return
         for trace in current.with_outer:
             try:
-                trace.add(statement)
+                trace.add(statement, is_own=trace is current)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = InternalFailure.of(error)
 
@@ -140,6 +165,7 @@ class Recorder:
             return
         if _is_write(statement) and self._endpoints.admits(origin.ended_as):
             result = self.results.endpoint(origin.ended_as)
+            result.discovered = origin.discovered
             result.writing_requests = max(result.writing_requests, 1)
             result.add_obstacle(NotExamined(_WRITES_LATE))
 
@@ -148,7 +174,7 @@ class Recorder:
 
         Without this, the summary would count only the other endpoints, and call them all examined.
         """
-        endpoint = self._direct_calls.running_view() if _is_write(statement) and getpid() == self._pid else None
+        endpoint = self._views.running_view() if _is_write(statement) and getpid() == self._pid else None
         if endpoint is not None and self._endpoints.admits(endpoint):
             result = self.results.endpoint(endpoint)
             result.writing_requests = max(result.writing_requests, 1)  # its statements do not show where a call ends
@@ -162,7 +188,8 @@ class Recorder:
         if getpid() != self._pid or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return
-        trace = RequestTrace(outer if enclosing is not None else None, self._is_new_query)
+        is_new_query = None if request.discovered else self._is_new_query
+        trace = RequestTrace(outer if enclosing is not None else None, is_new_query)
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
@@ -190,15 +217,30 @@ class Recorder:
 
     def _begin(self, request: Unit, trace: RequestTrace) -> Checkpoint | None:
         checkpoint = None
+        trace.discovered = request.discovered
+        self._prepare(request, trace)
         with self._lock:
-            self.results.requests += 1
+            self.results.requests += request.discovered is None
             try:
-                checkpoint = Checkpoint(request, self.invariants)
+                checkpoint = None if trace.obstacle else Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = Aborted(f"cannot be replayed: the test process cannot fork ({error_text(error)})")
-            trace.earlier_candidates = len(self._candidates)
+            trace.earlier = {each.trace for each in self._candidates if not each.recording.is_discovered}
             self._active[trace] = request  # only now, since a timeout of the test may interrupt the fork
         return checkpoint
+
+    def _prepare(self, request: Unit, trace: RequestTrace) -> None:
+        if request.discovered and not (
+            self._endpoints.admits(request.endpoint) and self._discovery.wants_checkpoint(request)
+        ):
+            trace.obstacle = NO_CHECKPOINT
+            return
+        try:
+            request.before_checkpoint()
+        except UnsupportedRelease as error:
+            trace.obstacle = UnsupportedStack.of(error)
+        except Exception as error:  # noqa: BLE001 - the test must not see it, and may have passed anything
+            trace.obstacle = NotExamined(f"has arguments that cannot be read ({error_text(error)})")
 
     def _end(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
         is_kept = False
@@ -206,8 +248,9 @@ class Recorder:
             del self._active[trace]
             try:
                 trace.ended_as = request.endpoint
+                self._note_functions(request, trace)
                 is_kept = self._keep(request, trace, checkpoint)
-                if checkpoint is not None:
+                if checkpoint is not None and not request.discovered:
                     is_kept |= self._keep_as_follower(request, trace, checkpoint)
                     is_kept |= self._keep_as_reader(request, trace, checkpoint)
             except Exception as error:  # noqa: BLE001 - the test must not see it
@@ -216,6 +259,28 @@ class Recorder:
                 if checkpoint is not None and not is_kept:
                     checkpoint.close()
 
+    def _note_functions(self, request: Unit, trace: RequestTrace) -> None:
+        """Note which functions a unit has reached, and discard those that have only arranged the test for it."""
+        if request.discovered:
+            self.results.calls.update((request.endpoint, function) for function in trace.functions)
+        else:
+            self.results.reached |= trace.functions - self._discovery.reached
+            self._discovery.reached |= trace.functions
+        if trace.outer or self.is_in_fixture:
+            return
+        for endpoint in {str(each.ended_as) for each in self._functions_called if arranges(each, request, trace)}:
+            self._discard(endpoint)
+        if request.discovered and request.kind is UnitKind.FUNCTION and trace.writes:
+            self._functions_called.append(trace)
+
+    def _discard(self, endpoint: str) -> None:
+        self._discovery.forget(endpoint)
+        self.results.endpoints.pop(endpoint, None)
+        self._functions_called = [each for each in self._functions_called if each.ended_as != endpoint]
+        for candidate in [each for each in self._candidates if each.recording.endpoint == endpoint]:
+            self._candidates.remove(candidate)
+            candidate.close()
+
     def _keep(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals.update({endpoint, without_operation(endpoint)})
@@ -223,12 +288,17 @@ class Recorder:
             if trace.writes or request.is_expected_to_write:
                 self.results.excluded.add(endpoint)
             return False
+        if request.discovered:
+            is_new = self._discovery.note_call(endpoint, trace)
+            if not trace.has_own_writes or not (is_new or checkpoint):
+                return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if request.is_expected_to_write:
                 self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
             return False
         result = self.results.endpoint(endpoint)
         result.writing_requests += 1
+        result.discovered = request.discovered
         try:
             candidate = self._candidate(request, trace, checkpoint)
             if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
@@ -244,7 +314,7 @@ class Recorder:
 
     def _keep_as_follower(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
         endpoint, outcome = request.endpoint, request.outcome
-        earlier = self._candidates[: trace.earlier_candidates]
+        earlier = [candidate for candidate in self._candidates if candidate.trace in trace.earlier]
         new = [candidate for candidate in earlier if not candidate.is_repeat]
         leaders = [candidate for candidate in new if candidate.wants_as_follower(endpoint, trace)]
         if not leaders or outcome is None or trace.obstacle or not self._endpoints.admits(endpoint):
@@ -318,12 +388,15 @@ class Recorder:
             written_tables=trace.written_tables,
             redis_keys=trace.redis_keys,
             invariants=tuple(self.invariants),
+            is_discovered=request.discovered is not None,
         )
         features: set[Hashable] = set(trace.relevant_uses)
         # What writes during a GET is mostly a middleware, and the same at every endpoint.
         if recording.intent is not Intent.READ:
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
+        if request.discovered:  # it cannot stand in for another unit, since it may be left to its callers
+            features = {(recording.endpoint, use) for use in trace.writes}
         is_repeat = features <= self._seen or any(kept.features == features for kept in self._candidates)
         return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture, is_repeat)
 
@@ -334,6 +407,8 @@ def _is_part_of(unit: Unit, enclosing: Unit) -> bool:
     That holds for a request to a mounted application, and for a function, whose caller may have taken a lock. A task is
     also run by its queue, but one call may pass several hooks.
     """
+    if enclosing.discovered:
+        return False
     if unit.kind is UnitKind.TASK:
         return enclosing.kind is UnitKind.TASK and enclosing.endpoint == unit.endpoint
     return unit.kind is not UnitKind.REQUEST or enclosing.kind is UnitKind.REQUEST

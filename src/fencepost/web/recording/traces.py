@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Callable, Hashable
 from typing import NamedTuple
 
-from fencepost.program.call_sites import CallSite
+from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.races.values import error_text
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
@@ -12,6 +12,7 @@ from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import SESSION_TABLES, OrmName, RedisKey, Snapshot
+from fencepost.web.data.units import FunctionName
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 
 
@@ -28,21 +29,27 @@ class RequestTrace:
     """Collects the statements of one unit of a test, and takes the snapshot before its first write."""
 
     def __init__(
-        self, outer: "RequestTrace | None" = None, is_new_query: Callable[[Hashable], bool] = lambda _query: False
+        self, outer: "RequestTrace | None" = None, is_new_query: Callable[[Hashable], bool] | None = None
     ) -> None:
         self.outer = outer
         """The trace of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
         self.obstacle: NotExamined | None = None
-        self.earlier_candidates = 0
-        """How many units of its test had been kept when it began."""
+        self.discovered: FunctionName | None = None
+        self.earlier: set[RequestTrace] = set()
+        """The units of its test that it may follow: those that had been kept when it began."""
         self.redis_keys: dict[RedisKey, list[list[object]]] = {}
         """The keys that it uses, each as it was before the first use."""
         self.ended_as: str | None = None
         """The name of the unit, once it has ended."""
         self.new_queries: set[Hashable] = set()
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
+        self.has_own_writes = False
+        """Whether it has written other than within another unit."""
+        self.functions: set[FunctionName] = set()
+        """The functions through which it has written."""
+        self._callers = _functions_on(request_stack())
         self._is_new_query = is_new_query
         self._has_written = False
         self._uses: set[Use] = set()
@@ -86,8 +93,8 @@ class RequestTrace:
         tables = self.snapshot.tables if self.snapshot else ()
         return frozenset(key for key in tables if self._dialect.fold(key) in names)
 
-    def add(self, statement: OrmStatement) -> None:
-        """Take note of a statement before it is executed."""
+    def add(self, statement: OrmStatement, *, is_own: bool = True) -> None:
+        """Take note of a statement before it is executed. It is not its own if a unit within this one executes it."""
         accesses = self._accesses_of(statement)
         if not accesses:
             return
@@ -97,7 +104,10 @@ class RequestTrace:
         self.obstacle = self._mixture() or self.obstacle or statement.obstacle
         if all(verb is Verb.SELECT for verb, _ in accesses):
             self._add_query(statement, (statement.sql, stack))
-        elif not self._has_written:
+            return
+        self.has_own_writes |= is_own
+        self.functions |= _functions_on(stack) - self._callers
+        if not self._has_written:
             self._has_written = True
             self.orm = statement.orm
             self.snapshot = None
@@ -105,7 +115,7 @@ class RequestTrace:
                 self._take_snapshot(statement)
 
     def _add_query(self, statement: OrmStatement, query: Hashable) -> None:
-        if not self._is_new_query(query):
+        if self._is_new_query is None or not self._is_new_query(query):
             return
         self.new_queries.add(query)
         if self.orm is None and self.obstacle is None:
@@ -146,3 +156,7 @@ class RequestTrace:
             self.obstacle = obstacle
         except Exception as error:  # noqa: BLE001 - the test must continue
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
+
+
+def _functions_on(stack: CallStack) -> set[FunctionName]:
+    return {FunctionName(site.path, site.function) for site in stack}

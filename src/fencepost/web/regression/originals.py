@@ -161,7 +161,7 @@ def running(original: pytest.Item, nextitem: pytest.Item) -> Iterator[OriginalRu
     recorder.invariants = invariants_for(original)
     candidates = []
     try:
-        with recorder.installed():
+        with recorder.installed(), recorder.watching(original):
             reports = run_test(original, log=False, nextitem=nextitem)
         candidates = recorder.take_candidates()
         yield OriginalRun(

@@ -148,7 +148,8 @@ class ForkServer:
             redirection.load_drivers()
             self._sandbox = ReplaySandbox(setup.address, setup.scratch, self._link)
             self._orm = redirection(setup.address, setup.settings, before_statement)
-        self._production = Production(setup.settings, self._orm.commit_injected, RelayedBroker(self._link))
+        broker = RelayedBroker(self._link)
+        self._production = Production(setup.settings, self._orm.commit_injected, broker, self._orm.new_session)
 
     def _create_tables(self, message: CreateTables) -> object:
         def create(setup: ReplaySetup) -> OrmSchema:

@@ -2,6 +2,7 @@
 
 The order is breadth first. A job is examined in stages, and the job with the fewest stages behind it goes first. So
 each request gets its most promising schedules before any gets more, and no long one holds up the others.
+Discovered functions come after all other units.
 
 Invariants
 ----------
@@ -39,6 +40,7 @@ from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Results
 from fencepost.web.replay.checkpoint import branch_of
+from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.pool import Choice, Member, Pool
 from fencepost.web.service.readers import Readers, chosen_notes
@@ -73,10 +75,10 @@ class OpenJob:
         return bool(self.state.open_notes) and self.review is None
 
     @property
-    def urgency(self) -> tuple[int, bool, int]:
+    def urgency(self) -> tuple[bool, int, bool, int]:
         """The sort key: the lowest goes first. The only stage of a pair or a partner counts as a second stage."""
         turn = 1 if self.job.is_pair or self.job.is_partner else self.stages
-        return turn, self.job.is_of_fixture, self.number
+        return self.job.is_discovered, turn, self.job.is_of_fixture, self.number
 
     def close_checkpoints(self) -> None:
         for checkpoint in self.checkpoints:
@@ -200,6 +202,7 @@ class Backlog:
             for name, features in self._passed_over.items():
                 if self._deduplicator.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
+            leave_to_callers(results)
             return results
 
     @property

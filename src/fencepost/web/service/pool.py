@@ -41,6 +41,8 @@ MAX_MEMBERS = 32
 
 Each member is an idle fork, which takes only the pages that its test process has changed since.
 """
+MAX_DISCOVERED = 12
+"""The further room for discovered functions, which must not push out a request."""
 
 
 @dataclass(eq=False)
@@ -112,8 +114,10 @@ class Pool:
         self._members[member] = entry
         if not member.is_other_payload:
             self._requests += 1
-        if len(self._members) > MAX_MEMBERS:
-            oldest = next(iter(self._members))
+        is_discovered = member.recording.is_discovered
+        alike = [each for each in self._members if each.recording.is_discovered == is_discovered]
+        if len(alike) > (MAX_DISCOVERED if is_discovered else MAX_MEMBERS):
+            oldest = alike[0]
             yield from self._take([each for each in self._best() if oldest in each[0]])
             self._remove(oldest)
 
@@ -167,10 +171,11 @@ def _is_open(conflict: Conflict, turns: Counter[Conflict]) -> bool:
 
 def _rank(
     turns: Counter[Conflict], appearances: Counter[str], option: tuple[Choice, Conflict]
-) -> tuple[int, int, int, Pair]:
+) -> tuple[int, bool, int, int, Pair]:
     choice, conflict = option
     pair = _pair(choice)
-    return turns[conflict], conflict.kind, sum(appearances[endpoint] for endpoint in pair), pair
+    is_discovered = any(member.recording.is_discovered for member in choice)
+    return turns[conflict], is_discovered, conflict.kind, sum(appearances[endpoint] for endpoint in pair), pair
 
 
 def _pair(choice: Choice) -> Pair:

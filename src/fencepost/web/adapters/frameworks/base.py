@@ -13,7 +13,18 @@ from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
 from fencepost.web.adapters.frameworks.operations import Operation, Payload, error_codes_in
 from fencepost.web.data.recordings import WITH_ERRORS
-from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Reason, UnitKind, ViewClass, Words
+from fencepost.web.data.units import (
+    Delivery,
+    Ending,
+    FunctionName,
+    Intent,
+    Outcome,
+    Production,
+    Reason,
+    UnitKind,
+    ViewClass,
+    Words,
+)
 
 NO_ROUTE = "(no route)"
 """The route in the name of an endpoint, if the URL matches none."""
@@ -94,6 +105,7 @@ class HttpRequest(ABC):
 
     kind = UnitKind.REQUEST
     delivery = Delivery()
+    discovered: FunctionName | None = None
     payload: Payload
     status: int | None = None
     """The status of the response to the test, once the hook has seen it."""
@@ -110,6 +122,9 @@ class HttpRequest(ABC):
     def view_class(self) -> type | None:
         """The class of its view, if there is one, once it has been served."""
         return None
+
+    def before_checkpoint(self) -> None:  # noqa: B027 - most requests have nothing to prepare
+        pass
 
     @abstractmethod
     def respond(self, production: Production) -> HttpResponse:

@@ -13,7 +13,6 @@ from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
 from fencepost.web.adapters.frameworks.operations import MAX_BODY_BYTES, Payload, payload_of, peek
-from fencepost.web.adapters.stacks import tracking_awaits
 from fencepost.web.data.units import Production, Record
 
 MODULE = "django.core.handlers.base"
@@ -113,6 +112,5 @@ class _Request(HttpRequest):
                 errors.append(server_error(error))
 
         importlib.import_module("django.core.signals").got_request_exception.connect(note_error)
-        with tracking_awaits():
-            response = self.serve()
+        response = self.serve()
         return errors[0] if errors else response_of(response)

@@ -12,6 +12,10 @@ from fencepost.web.data.schemas import OrmSchema
 MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"
 
 
+class RowGone(Exception):
+    """An argument of a function cannot be loaded again. A request would be refused before it got to that function."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class OrmStatement:
     """A statement that the ORM is about to execute for a test."""

@@ -10,7 +10,7 @@ from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.adapters.orms.django_tables import create_tables
-from fencepost.web.adapters.stacks import request_stack
+from fencepost.web.adapters.stacks import request_stack, tracking_awaits
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.production_settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
 from fencepost.web.data.recordings import OrmName, Snapshot
@@ -45,6 +45,7 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
         for name in django_private.DRIVER_CALLS:
             stack.enter_context(patched(cursors, name, tracing(getattr(cursors, name))))
         stack.enter_context(patched(cursors, "callproc", traced_call))
+        stack.enter_context(tracking_awaits())
         yield
 
 

@@ -56,6 +56,12 @@ def _pending_changes(session: Any) -> dict[int, list[int]]:
     return {id(state): [id(state.dict.get(key)) for key in list(state.committed_state)] for state in states}
 
 
+def async_session_of(session: Any) -> Any:
+    """Return the ``AsyncSession`` that wraps a session, or None."""
+    module = sys.modules.get("sqlalchemy.ext.asyncio")
+    return module.async_session(session) if module else None
+
+
 class InheritedSessions:
     """Resets the sessions of a checkpoint, so that each replay finds no transaction and nothing loaded."""
 
@@ -75,10 +81,7 @@ class InheritedSessions:
     async def commit(self) -> None:
         for session in self._sessions:
             if session.in_transaction() and session.is_active:
-                await call(session.commit, is_async=self._async_session(session) is not None)
-
-    def _async_session(self, session: Any) -> Any:
-        return self._asyncio.async_session(session) if self._asyncio else None
+                await call(session.commit, is_async=async_session_of(session) is not None)
 
     def _reset(self, session: Any) -> None:
         self._inherited.append(sqlalchemy_private.forget_transaction(session))
@@ -86,7 +89,7 @@ class InheritedSessions:
         # This is where a fixture begins its next savepoint.
         listeners = session.dispatch.after_transaction_end.for_modify(session.dispatch)
         listeners.clear()
-        if self._async_session(session) is not None:
+        if async_session_of(session) is not None:
             self._held_by_test.update(session.identity_map.all_states())
             self._sqlalchemy.event.listen(session, "do_orm_execute", self._allow_implicit_load)
 
@@ -113,7 +116,7 @@ class InheritedSessions:
 
     def _restore_methods(self) -> None:
         _restore_commit(self._orm.Session, _commit)
-        holders = [*self._sessions, *filter(None, map(self._async_session, self._sessions))]
+        holders = [*self._sessions, *filter(None, map(async_session_of, self._sessions))]
         registries = [self._orm.scoped_session]
         if self._asyncio:
             _restore_commit(self._asyncio.AsyncSession, _commit_async)

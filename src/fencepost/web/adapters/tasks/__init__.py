@@ -1,4 +1,4 @@
-"""The adapters for the units of work that are no HTTP requests: tasks, commands, and functions that the user names.
+"""The adapters for tasks and commands.
 
 Each has ``MODULES``, and a ``hook`` that patches one of those once it is imported. It describes each call as a
 ``base.Call``, whose ``Delivery`` follows the source code of the library. An adapter for a queue can also describe a

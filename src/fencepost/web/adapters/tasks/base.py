@@ -3,30 +3,29 @@
 import contextlib
 import functools
 import inspect
-import json
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Protocol
 
 from fencepost.program.attributes import patched
 from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
 from fencepost.web.adapters.event_loops import run_in_new_loop
-from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, UnitKind, Words
+from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, Unit, UnitKind, Words
 
 NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
 
 RETURNS = Outcome(Ending.ACCEPTED, "returns")
 
-_REFUSALS = ("LockError", "RateLimitExceeded", "SystemExit", "TaskLockedException")
+_REFUSALS = ("LockError", "RateLimitExceeded", "RowGone", "SystemExit", "TaskLockedException")
 """The exceptions that are deliberate without a ``raise`` under test: a library's lock or limit, or ``sys.exit``."""
 
 
 @dataclass
 class Call:
-    """The call of a task, a command or a function as a ``Unit``."""
+    """The call of a task or a command as a ``Unit``."""
 
     kind: UnitKind
     name: str
@@ -35,6 +34,7 @@ class Call:
     delivery: Delivery = field(default_factory=Delivery)
     outcome: Outcome | None = None
 
+    discovered = None
     intent = Intent.WRITE
     typed_words = Words()
     is_expected_to_write = True
@@ -43,7 +43,10 @@ class Call:
     def endpoint(self) -> str:
         return f"{self.kind} {self.name}"
 
-    def note_return(self) -> None:
+    def before_checkpoint(self) -> None:
+        pass
+
+    def note_return(self, _result: object) -> None:
         self.outcome = RETURNS
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
@@ -51,60 +54,68 @@ class Call:
         return contextlib.nullcontext()
 
     def replay(self, production: Production) -> Outcome:  # noqa: ARG002 - part of the protocol
-        return self._returned(self._attempt())
+        self._attempt()
+        return RETURNS
 
     def failure(self, error: BaseException) -> Outcome:
-        """Classify an exception as a refusal or a failure.
-
-        A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds.
-        """
-        if isinstance(error, SystemExit) and not error.code:
-            return RETURNS
-        name = type(error).__name__
-        is_refusal = is_deliberate(error) or name in _REFUSALS
-        ending = Ending.REFUSED if is_refusal else Ending.FAILED
-        return Outcome(ending, f"raises {name}", error=error_text(error), error_stack=raising_stack(error))
+        return outcome_of_error(error)
 
     def _attempt(self, *arguments: object) -> object:
         result = self.run(*arguments)
         return run_in_new_loop(result) if inspect.iscoroutine(result) else result
 
-    def _returned(self, result: object) -> Outcome:
-        if not self.kind.has_caller:
-            return RETURNS
-        # To ask an object for its text might run a query.
-        body = json.dumps(result, skipkeys=True, default=lambda value: type(value).__name__)
-        return Outcome(Ending.ACCEPTED, RETURNS.code, body=body, is_json=True)
+
+def outcome_of_error(error: BaseException) -> Outcome:
+    """Classify an exception as a refusal or a failure.
+
+    A function refuses with a ``raise`` statement, or by letting a lock raise that another one holds.
+    """
+    if isinstance(error, SystemExit) and not error.code:
+        return RETURNS
+    name = type(error).__name__
+    is_refusal = is_deliberate(error) or name in _REFUSALS
+    ending = Ending.REFUSED if is_refusal else Ending.FAILED
+    return Outcome(ending, f"raises {name}", error=error_text(error), error_stack=raising_stack(error))
 
 
-Describe = Callable[..., Call | None]
+class Returning(Unit, Protocol):
+    """A unit that ends when a function returns."""
+
+    def note_return(self, result: Any, /) -> None: ...
+
+
+Describe = Callable[..., Returning | None]
 """A function that takes the arguments of a call, and returns the unit that this call is, if any."""
 
 
-def recording(function: Callable[..., Any], describe: Describe, record: Record) -> Callable[..., Any]:
-    """Return a function that does the same, and records each call."""
+def recording(
+    function: Callable[..., Any], describe: Describe, record: Record, *, is_async: bool = False
+) -> Callable[..., Any]:
+    """Return a function that does the same, and records each call. ``is_async`` says that it returns a coroutine."""
 
     @functools.wraps(function)
     def recorded(*arguments: Any, **options: Any) -> Any:
+        __tracebackhide__ = True
         call = describe(*arguments, **options)
         if call is None:
             return function(*arguments, **options)
         with record(call):
             result = function(*arguments, **options)
-            call.note_return()
+            call.note_return(result)
         return result
 
     @functools.wraps(function)
     async def recorded_async(*arguments: Any, **options: Any) -> Any:
+        __tracebackhide__ = True
         call = describe(*arguments, **options)
         if call is None:
             return await function(*arguments, **options)
         with record(call):
             result = await function(*arguments, **options)
-            call.note_return()
+            call.note_return(result)
         return result
 
-    return recorded_async if inspect.iscoroutinefunction(function) else recorded
+    return recorded_async if is_async or inspect.iscoroutinefunction(function) else recorded
 
 
 def recording_method(owner: type, name: str, describe: Describe, record: Record) -> patched:

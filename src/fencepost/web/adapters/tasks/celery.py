@@ -36,7 +36,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         with record(call):
             result = apply(task, args, kwargs, *others, **options)
             if result.successful():
-                call.note_return()
+                call.note_return(None)
         return result
 
     def hook_calls(task_class: type) -> None:

@@ -1,8 +1,8 @@
 """Views of Django that a test calls itself, with a request from ``RequestFactory``. No handler sees such a call.
 
 Every call of a class-based view makes a new instance, whose ``dispatch`` is recorded like a request. A function view
-offers no such place, and an asynchronous one would need the test's event loop. Those are noticed only once they write,
-which is too late for a checkpoint, so they are reported as not examined.
+offers no such place, and neither does an asynchronous one, so those are seen where the test calls them. If a fixture
+does, they are noticed only once they write, which is too late for a checkpoint.
 """
 
 import contextlib
@@ -14,29 +14,36 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
 from http import HTTPStatus
-from types import FrameType
+from types import FrameType, FunctionType
 from typing import Any
+from uuid import UUID
 
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
+from fencepost.web.adapters.direct.callees import functions_behind
+from fencepost.web.adapters.direct.invocations import Invocation, name_in_stacks
 from fencepost.web.adapters.django_private import DJANGO
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
 from fencepost.web.adapters.frameworks.django import payload_of_request, response_of
-from fencepost.web.adapters.frameworks.operations import Payload
+from fencepost.web.adapters.orms.base import RowGone
 from fencepost.web.adapters.stacks import passing_to_threads
+from fencepost.web.adapters.tasks.base import recording
 from fencepost.web.data.obstacles import Unsuitable
-from fencepost.web.data.units import Production, Record
+from fencepost.web.data.units import FunctionName, Production, Record
 
 MODULE = "django.test.client"
 
-UNRECORDED = Unsuitable(
-    "is a function view or an async view that its test calls directly, which cannot be replayed; request it through "
-    "the test client"
-)
+UNRECORDED = Unsuitable("is a view that a fixture or a library calls directly; call it from the test itself")
+
+_PATH_PARAMETERS = (str, int, UUID, type(None))
 
 
-class DirectCalls:
-    """Records the class-based views that a test calls directly, and names the views that it cannot record."""
+def is_async_class_view(function: FunctionType) -> bool:
+    return bool(getattr(vars(function).get("view_class"), "view_is_async", False))
+
+
+class DirectViews:
+    """Describes the views that a test calls directly, and names those that were not recorded."""
 
     def __init__(self, record: Record, test_file: Callable[[], str]) -> None:
         """``test_file`` returns the path of the file that contains the running test."""
@@ -50,14 +57,7 @@ class DirectCalls:
     @contextlib.contextmanager
     def hook(self, module: Any) -> Iterator[None]:
         views = _view_class()
-        make_request = module.RequestFactory.request  # the test clients override it
         initialize = views.__init__
-
-        @functools.wraps(make_request)
-        def remembering(factory: Any, /, **environment: Any) -> Any:
-            request = make_request(factory, **environment)
-            self._requests.add(request)
-            return request
 
         @functools.wraps(initialize)
         def intercepting(view: Any, /, **attributes: Any) -> None:
@@ -66,7 +66,8 @@ class DirectCalls:
                 patch_permanently(view, "dispatch", self._recording(view, view.dispatch))
 
         with (
-            patched(module.RequestFactory, "request", remembering),
+            self._remembering(module.RequestFactory),
+            self._remembering(module.AsyncRequestFactory),
             # `as_view` creates an instance for each call. Wrapping its `dispatch` also covers overrides and decorators.
             patched(views, "__init__", intercepting),
             # An asynchronous view runs its statements in another thread, where the view is not on the stack. So find
@@ -74,6 +75,31 @@ class DirectCalls:
             passing_to_threads(self._awaiting_view, self.running_view),
         ):
             yield
+
+    def _remembering(self, factory_class: Any) -> patched:
+        make_request = factory_class.request  # the test clients override it
+
+        @functools.wraps(make_request)
+        def remembering(factory: Any, /, **environment: Any) -> Any:
+            request = make_request(factory, **environment)
+            self._requests.add(request)
+            return request
+
+        return patched(factory_class, "request", remembering)
+
+    def is_view(self, invocation: Invocation) -> bool:
+        """Return whether a call has a request from a factory, and otherwise only what a URL could give it."""
+        values = [*invocation.arguments, *invocation.options.values()]
+        has_request = bool(values) and self._is_from_factory(values[0])
+        return has_request and all(type(value) in _PATH_PARAMETERS for value in values[1:])
+
+    def unit_of(self, invocation: Invocation) -> "ViewCall | None":
+        """Return the unit for a call that ``is_view``, unless its ``dispatch`` is going to be recorded."""
+        for function in functions_behind(invocation.callee):
+            if view := vars(function).get("view_class") or vars(function).get("cls"):  # a ViewSet has the latter
+                return ViewCall(_name_of(view), invocation, view) if is_async_class_view(function) else None
+        assert invocation.function is not None
+        return ViewCall(invocation.name, invocation, discovered=name_in_stacks(invocation.function))
 
     def running_view(self) -> str | None:
         """Return the name of the outermost view that is being called with a request from a factory."""
@@ -105,7 +131,7 @@ class DirectCalls:
         if issubclass(type(first), _view_class()) and first.view_is_async:
             request: Any = vars(first).get("request")
             if self._is_from_factory(request):
-                return f"{request.method} {_name_of(first)}"
+                return f"{request.method} {_name_of(type(first))}"
         return None
 
     def _is_from_factory(self, value: object) -> bool:
@@ -116,17 +142,15 @@ class DirectCalls:
         return any(value is request for request in list(self._requests))
 
     def _recording(self, view: Any, dispatch: Callable[..., Any]) -> Callable[..., Any]:
-        @functools.wraps(dispatch)
-        def recording(request: Any, *arguments: Any, **options: Any) -> Any:
+        def describe(request: Any, *arguments: Any, **options: Any) -> ViewCall | None:
             if not self._is_from_factory(request):
-                return dispatch(request, *arguments, **options)
-            call = _Call(view, dispatch, request, arguments, options, payload_of_request(request))
-            with self._record(call):
-                response = dispatch(request, *arguments, **options)
-                call.status = getattr(response, "status_code", None)
-            return response
+                return None
+            name = _name_of(type(view))
+            if action := getattr(view, "action_map", {}).get(request.method.lower()):  # of a ViewSet of REST framework
+                name += f".{action}"
+            return ViewCall(name, Invocation(dispatch, (request, *arguments), options), type(view))
 
-        return recording
+        return recording(dispatch, describe, self._record)
 
 
 def _module_of(frame: FrameType) -> str:
@@ -137,51 +161,68 @@ def _view_class() -> Any:
     return DJANGO.module("django.views.generic.base").View
 
 
-def _name_of(view: object) -> str:
-    return f"{type(view).__module__}.{type(view).__name__}"
+def _name_of(view: type) -> str:
+    return f"{view.__module__}.{view.__name__}"
 
 
 @dataclass
-class _Call(HttpRequest):
-    """A direct call of a class-based view."""
+class ViewCall(HttpRequest):
+    """A direct call of a view."""
 
-    view: Any
-    dispatch: Callable[..., Any]
-    request: Any
-    arguments: tuple[Any, ...]
-    options: dict[str, Any]
-    payload: Payload
+    name: str
+    invocation: Invocation
+    view: type | None = None
+    discovered: FunctionName | None = None
+
+    def __post_init__(self) -> None:
+        self._request, *_ = [*self.invocation.arguments, *self.invocation.options.values()]
+        self.payload = payload_of_request(self._request)
 
     @property
     def method(self) -> str:
-        return str(self.request.method)
+        return str(self._request.method)
 
     @property
     def route(self) -> str:
         """The name of the view, since the path of such a request is arbitrary."""
-        name = _name_of(self.view)
-        action = getattr(self.view, "action_map", {}).get(self.method.lower())  # of a ViewSet of REST framework
-        return f"{name}.{action}" if action else name
+        return self.name
 
     @property
     def view_class(self) -> type | None:
-        return type(self.view)
+        return self.view
+
+    @property
+    def is_expected_to_write(self) -> bool:
+        """Whether it is a class. A function that takes a request may as well be a helper or a middleware."""
+        return self.view is not None and super().is_expected_to_write
+
+    def before_checkpoint(self) -> None:
+        self.invocation.note_arguments()
+
+    def note_return(self, response: Any) -> None:
+        self.status = response.status_code if _is_response(response) else HTTPStatus.OK
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
 
-    def respond(self, _production: Production) -> HttpResponse:
+    def respond(self, production: Production) -> HttpResponse:
         """Call the view again: without middleware, as in the test, but with ``ATOMIC_REQUESTS``, as in production."""
-        dispatch = importlib.import_module("django.core.handlers.base").BaseHandler().make_view_atomic(self.dispatch)
+        handler = importlib.import_module("django.core.handlers.base").BaseHandler()
         try:
-            response = dispatch(self.request, *self.arguments, **self.options)
-        except importlib.import_module("django.http").Http404:
+            response = self.invocation.replay(production, handler.make_view_atomic)
+        except (importlib.import_module("django.http").Http404, RowGone):
             return HttpResponse(HTTPStatus.NOT_FOUND.value)
         except importlib.import_module("django.core.exceptions").PermissionDenied:
             return HttpResponse(HTTPStatus.FORBIDDEN.value)
+        if not _is_response(response):
+            return HttpResponse(HTTPStatus.OK.value)
         if not getattr(response, "is_rendered", True):
             try:
                 response.render()
             except Exception:  # noqa: BLE001 - a template may need what a middleware would have added to the request
                 return HttpResponse.of(response.status_code, response.headers, b"")
         return response_of(response)
+
+
+def _is_response(value: object) -> bool:
+    return issubclass(type(value), importlib.import_module("django.http.response").HttpResponseBase)

@@ -2,16 +2,16 @@
 
 import contextlib
 import functools
+import inspect
 from collections.abc import Iterator
 from types import FunctionType, ModuleType
 
 from fencepost.program.attributes import patched, patched_everywhere
 from fencepost.program.imports import when_imported
-from fencepost.web.adapters.tasks.base import Call, recording
-from fencepost.web.data.units import Delivery, Record, UnitKind
-
-_RULE = "a function in fencepost_functions is taken to run in any number of processes, and again after a crash"
-_DELIVERY = Delivery(overlap_rule=_RULE, retry_rule=_RULE)
+from fencepost.web.adapters.direct.functions import FunctionCall
+from fencepost.web.adapters.direct.invocations import Invocation
+from fencepost.web.adapters.tasks.base import recording
+from fencepost.web.data.units import Record
 
 
 @contextlib.contextmanager
@@ -39,8 +39,8 @@ def _patch(record: Record, path: str, names: list[str], module: ModuleType) -> c
     if not isinstance(function, FunctionType):
         return contextlib.nullcontext()
 
-    def describe(*args: object, **kwargs: object) -> Call:
-        return Call(UnitKind.FUNCTION, path, functools.partial(function, *args, **kwargs), _DELIVERY)
+    def describe(*args: object, **kwargs: object) -> FunctionCall:
+        return FunctionCall(path, Invocation(function, args, kwargs, inspect.unwrap(function)))
 
     recorded = recording(function, describe, record)
     if not classes:

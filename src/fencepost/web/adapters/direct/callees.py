@@ -1,0 +1,87 @@
+"""Tells which functions a callable object runs, and whose they are. It runs no code of that object."""
+
+import contextlib
+import functools
+import inspect
+import sys
+from collections.abc import Iterator
+from enum import Enum, auto
+from types import FunctionType, MethodType
+from typing import Any
+
+from fencepost.program.call_sites import is_module_under_test
+from fencepost.web.data.project import is_library_file, is_set_up_file, is_test_file
+
+_ASGIREF_ADAPTERS = {"SyncToAsync": "func", "AsyncToSync": "awaitable"}
+"""The attribute with the function of each class."""
+
+
+class Owner(Enum):
+    """Whose code a function is."""
+
+    APPLICATION = auto()
+    TESTS = auto()
+    FENCEPOST = auto()
+    OTHER = auto()
+    """A library, a factory or a migration."""
+
+
+def owner_of(function: FunctionType, test_file: str) -> Owner:
+    path = function.__code__.co_filename
+    module = str(function.__globals__.get("__name__"))
+    if path == test_file:
+        return Owner.TESTS
+    if module.startswith("fencepost.web."):
+        return Owner.FENCEPOST
+    is_under_test = module in sys.modules and is_module_under_test(sys.modules[module])
+    if not is_under_test or path.startswith("<") or is_library_file(path) or is_set_up_file(path):
+        return Owner.OTHER
+    return Owner.TESTS if is_test_file(path) else Owner.APPLICATION
+
+
+def functions_behind(callee: object) -> list[FunctionType]:
+    """Return the function that a call enters, and then those that it decorates."""
+    reached = [callee]
+    for outer in reached:
+        reached.extend(inner for inner in _wrapped_by(outer) if all(inner is not each for each in reached))
+    return [each for each in reached if type(each) is FunctionType]
+
+
+def _wrapped_by(callee: Any) -> Iterator[object]:
+    kind = type(callee)  # `isinstance` would evaluate a lazy object
+    if kind is MethodType:
+        yield callee.__func__
+    elif kind is functools.partial:
+        yield callee.func
+    elif kind is FunctionType:
+        yield from _decorated_by(callee)
+    elif (adapted := without_adapter(callee)) is not callee:
+        yield adapted
+    elif not issubclass(kind, type):
+        methods = [vars(base)["__call__"] for base in kind.__mro__ if "__call__" in vars(base)]
+        yield from (method for method in methods[:1] if type(method) is FunctionType)
+
+
+def _decorated_by(function: FunctionType) -> Iterator[object]:
+    """Yield what a function may decorate. A decorator without ``functools.wraps`` has it only in its closure."""
+    if "__wrapped__" in vars(function):
+        yield vars(function)["__wrapped__"]
+        return
+    for cell in function.__closure__ or ():
+        with contextlib.suppress(ValueError):  # it is empty
+            if type(cell.cell_contents) in (FunctionType, MethodType):
+                yield cell.cell_contents
+
+
+def without_adapter(callee: Any) -> Any:
+    """Return the function within ``sync_to_async`` or ``async_to_sync``, which are tied to the threads of a test."""
+    kind = type(callee)
+    if kind.__module__ == "asgiref.sync" and kind.__name__ in _ASGIREF_ADAPTERS:
+        return getattr(callee, _ASGIREF_ADAPTERS[kind.__name__], callee)
+    return callee
+
+
+def is_async(callee: object) -> bool:
+    """Return whether a call returns a coroutine. Before Python 3.12, asgiref marks such a callable as asyncio does."""
+    is_marked = "_is_coroutine" in getattr(callee, "__dict__", ())
+    return is_marked or any(map(inspect.iscoroutinefunction, [callee, type(callee).__call__]))

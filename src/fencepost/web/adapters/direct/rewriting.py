@@ -1,0 +1,130 @@
+"""Lets a hook see each function that a test is about to call.
+
+A checkpoint must be made before the call, and before any decorator has begun a transaction. A profiler would slow down
+all code, and a patch would change the identity of the project's functions. So the test itself is compiled again, much
+as pytest rewrites assertions: ``f(x)`` becomes ``hook(f)(x)``.
+
+Invariants
+----------
+- Only the test and the helpers that it calls are rewritten, so a fixture or a ``setUp`` method is never watched.
+- A function gets new code only if its source compiles to exactly the code that it has. The lines stay the same.
+- Each function has its own code again when the test has ended.
+"""
+
+import ast
+import contextlib
+import functools
+import linecache
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from posix import getpid  # tests may replace that of `os`
+from types import CodeType, FrameType, FunctionType
+from typing import Any, Self
+
+import pytest
+
+from fencepost.base.pytest_private import has_rewritten_asserts, rewrite_asserts
+from fencepost.program.attributes import patched
+from fencepost.web.adapters.direct.callees import Owner, functions_behind, owner_of
+
+_HOOK = "@fencepost_before_call"
+"""A global of each module with a rewritten function. No source can have this name."""
+
+Intercept = Callable[[Any, FrameType], Any]
+"""Takes a callable that is not of the tests, and the frame that is about to call it. Returns what to call instead."""
+
+_watches: list["CallWatch"] = []
+
+
+class CallWatch:
+    """A context in which the calls of one test are intercepted."""
+
+    def __init__(self, test: pytest.Item, intercept: Intercept) -> None:
+        self.sees_test = True
+        """False if the source of the test does not compile to its code."""
+        self._test = test
+        self._path = str(test.path)
+        self._intercept = intercept
+        self._pid = getpid()
+        self._patches = contextlib.ExitStack()
+
+    def __enter__(self) -> Self:
+        functions = functions_behind(getattr(self._test, "function", None))
+        rewritten = [self._rewrite(each) for each in functions if owner_of(each, self._path) is Owner.TESTS]
+        self.sees_test = all(rewritten)
+        _watches.append(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _watches.remove(self)
+        self._patches.close()
+
+    def before_call(self, callee: object, caller: FrameType) -> object:
+        if getpid() != self._pid:
+            return callee
+        helpers = [each for each in functions_behind(callee) if owner_of(each, self._path) is Owner.TESTS]
+        for helper in helpers:
+            self._rewrite(helper)
+        return callee if helpers else self._intercept(callee, caller)
+
+    def _rewrite(self, function: FunctionType) -> bool:
+        code = function.__code__
+        if _HOOK in code.co_names:
+            return True
+        config = self._test.config if has_rewritten_asserts(function.__globals__) else None
+        rewritten = _rewritten_code(code.co_filename, config).get(code)
+        if rewritten is None:
+            return False
+        function.__globals__[_HOOK] = _before_call  # it stays, since a nested function may outlive its test
+        self._patches.enter_context(patched(function, "__code__", rewritten))
+        return True
+
+
+def _before_call(callee: object) -> object:
+    try:
+        return _watches[-1].before_call(callee, sys._getframe(1))  # noqa: SLF001 - documented
+    except Exception:  # noqa: BLE001 - the test has ended, or has mocked something that it takes to look at a callee
+        return callee
+
+
+def as_called_from(caller: FrameType, callee: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a function that calls ``callee`` from a frame like that one, which a warning's ``stacklevel`` may name."""
+    # A lambda has only one line, which becomes that of the caller.
+    forward = lambda callee, __tracebackhide__, /, *args, **kwargs: callee(*args, **kwargs)  # noqa: E731, ARG005
+    code = forward.__code__.replace(co_filename=caller.f_code.co_filename, co_firstlineno=caller.f_lineno)
+    return functools.partial(FunctionType(code, caller.f_globals), callee, True)  # noqa: FBT003 - it hides the frame
+
+
+@functools.lru_cache(maxsize=32)
+def _rewritten_code(path: str, config: pytest.Config | None) -> dict[CodeType, CodeType]:
+    """Return the new code for each function of a file. With a ``config``, both have pytest's assertions."""
+    source = "".join(linecache.getlines(path))
+    try:
+        with warnings.catch_warnings(action="ignore"):  # the import has shown them
+            module = ast.parse(source, path)
+            if config is not None:
+                rewrite_asserts(module, source, path, config)
+            original = compile(module, path, "exec", dont_inherit=True)
+            _hook_calls(module)
+            rewritten = compile(module, path, "exec", dont_inherit=True)
+        return dict(zip(_code_within(original), _code_within(rewritten), strict=True))
+    except Exception:  # noqa: BLE001 - the test must still run, and `sees_test` tells of this
+        return {}
+
+
+def _hook_calls(node: ast.AST) -> None:
+    annotation = getattr(node, "annotation", None) or getattr(node, "returns", None)  # it may be stored as text
+    for child in ast.iter_child_nodes(node):
+        if child is not annotation:
+            _hook_calls(child)
+    if isinstance(node, ast.Call):
+        hook = ast.copy_location(ast.Name(_HOOK, ast.Load()), node.func)
+        node.func = ast.copy_location(ast.Call(hook, [node.func], []), node.func)
+
+
+def _code_within(code: CodeType) -> Iterator[CodeType]:
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield constant
+            yield from _code_within(constant)
