@@ -4,7 +4,7 @@ pytest loads it in every project that has Fencepost installed. So it is outside 
 if the option is given or a test uses a fixture.
 """
 
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -28,7 +28,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="replay the requests and tasks of the tests on a copy of the database, concurrently and with crashes",
     )
-    group.addoption(
+    add_options(group.addoption)
+    _add_ini_options(parser)
+
+
+def add_options(add: Callable[..., object]) -> None:
+    """Declare the options that pytest and ``manage.py test`` share. ``add`` works like ``add_argument``."""
+    add(
         "--fencepost-setting",
         action="append",
         default=[],
@@ -36,58 +42,59 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="NAME=VALUE",
         help="replay with this production setting, such as ATOMIC_REQUESTS=True; can be repeated",
     )
-    group.addoption(
+    add(
         "--fencepost-only",
         action="append",
         default=[],
         metavar="ENDPOINT",
         help="examine only the endpoints that match this pattern, such as 'POST /orders/*'; can be repeated",
     )
-    group.addoption(
+    add(
         "--fencepost-exclude",
         action="append",
         default=[],
         metavar="ENDPOINT",
         help="do not examine the endpoints that match this pattern; can be repeated",
     )
-    group.addoption(
+    add(
         "--fencepost-changed",
         metavar="REF",
         help="examine only the requests that can reach code which differs from this Git revision",
     )
-    group.addoption(
+    add(
         "--fencepost-budget",
         type=int,
         metavar="N",
         help="run up to N schedules of each race, and N crashes of each request (default: 4 to 12)",
     )
-    group.addoption(
+    add(
         "--fencepost-pairs",
         type=int,
         metavar="N",
         help="race up to N pairs of requests from different tests (default: 6, and 1 for every 4 requests)",
     )
-    group.addoption(
+    add(
         "--fencepost-max-time",
         type=float,
         metavar="SECONDS",
         help="wait at most this long for the examination, and report what is left (default: no limit)",
     )
-    group.addoption(
-        "--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)"
-    )
-    group.addoption("--fencepost-strict", action="store_true", help="fail for notes, too")
-    group.addoption(
+    add("--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)")
+    add("--fencepost-strict", action="store_true", help="fail for notes, too")
+    add(
         "--fencepost-accept",
         action="store_true",
         help="add the new findings to the file of accepted findings, and remove its stale entries",
     )
-    group.addoption(
+    add(
         "--fencepost-results",
         type=Path,
         metavar="DIR",
         help="write the reports to this directory (default: fencepost-results)",
     )
+
+
+def _add_ini_options(parser: pytest.Parser) -> None:
     parser.addini(
         "fencepost_accepted",
         "the file of accepted findings, relative to the rootdir (default: fencepost-accepted.toml)",

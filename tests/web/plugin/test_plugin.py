@@ -79,7 +79,12 @@ def test_a_stock_django_project_is_told_how_to_set_up_pytest(tmp_path):
     (tmp_path / "polls" / "tests.py").touch()
     (error,) = Project(tmp_path).run("-p", "no:django").report["errors"]
     assert error == (
-        "nothing was examined: no test has run; for a Django project, run pip install pytest-django, and set"
+        "nothing was examined: no test has run; for a Django project,"
+        " run python manage.py test --testrunner fencepost.django.Runner"
+    )
+    (with_pytest_django,) = Project(tmp_path).run().report["errors"]
+    assert with_pytest_django == (
+        f"{error}, or set"
         " `DJANGO_SETTINGS_MODULE = mysite.settings` and `python_files = tests.py test_*.py`"
         " in the section [pytest] of a new pytest.ini"
     )

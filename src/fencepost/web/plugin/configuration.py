@@ -1,6 +1,7 @@
 """Reads the options that ``_fencepost_pytest`` declares. Each function raises ``ConfigError`` for an invalid one."""
 
 import math
+import shlex
 from collections.abc import Iterator
 from itertools import pairwise
 
@@ -12,7 +13,10 @@ from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.web.data.options import Budget, Declarations, EndpointFilter, Options, parse_effects, parse_functions
 from fencepost.web.data.production_settings import add_secret_settings, parse_settings, shown_value
 from fencepost.web.reporting.reach import Effort, Scope
-from fencepost.web.reporting.report import ReportOptions
+from fencepost.web.reporting.report import Command, ReportOptions
+
+COMMAND = pytest.StashKey[Command]()
+"""The command that has started the session, unless that is pytest."""
 
 _FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
 _OPTIONS_FOR_RERUN = ("--ds", "--dc", "-c", "--config-file", "--rootdir", "--fencepost-budget")
@@ -64,8 +68,15 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         ),
         functions=options.functions,
         revision=config.getoption("fencepost_changed"),
+        command=config.stash.get(COMMAND, Command()),
         arguments=list(_arguments_for_rerun(config)),
     )
+
+
+def command_for(config: pytest.Config, test: str) -> str:
+    """Return the command line that examines one test."""
+    command = config.stash.get(COMMAND, Command())
+    return shlex.join(command.for_tests([test], config.rootpath, list(_arguments_for_rerun(config))))
 
 
 def scope_of(config: pytest.Config) -> Scope:

@@ -36,6 +36,7 @@ class RecordingHooks:
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
         self._recorder = Recorder(options.endpoints, functions=options.functions, keeps_readers=True)
+        self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -58,7 +59,9 @@ class RecordingHooks:
         if item.path not in self._invariants:
             self._invariants[item.path] = invariants_for(item)
         self._recorder.invariants = self._invariants[item.path]
+        self._recorder.is_between_tests = False
         result = yield
+        self._recorder.is_between_tests = True
         if self._service is None:
             self._discard_candidates()
             return result

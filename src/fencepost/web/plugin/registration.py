@@ -14,6 +14,7 @@ from fencepost.web.plugin.reporting import ReportingHooks
 from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.service.launcher import running_service
 
+REPORTING_PLUGIN = "fencepost-reporting"
 SOCKET_KEY = "fencepost_socket"
 
 
@@ -41,7 +42,7 @@ def _register_main_process(config: pytest.Config, options: Options, resources: c
     entries = read_entries(report_options.accepted_path)
     path = resources.enter_context(running_service(options))
     reporting = ReportingHooks(config, path, report_options, entries)
-    config.pluginmanager.register(reporting, "fencepost-reporting")
+    config.pluginmanager.register(reporting, REPORTING_PLUGIN)
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
     return RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
 

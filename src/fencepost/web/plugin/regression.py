@@ -4,7 +4,7 @@ import contextlib
 import inspect
 from collections.abc import Generator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import pairwise
 from pathlib import Path
 
@@ -21,7 +21,7 @@ from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import parse_settings
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.execution.replayer import Workspace
-from fencepost.web.plugin.configuration import options_of
+from fencepost.web.plugin.configuration import command_for, options_of
 from fencepost.web.regression.failures import rewrite_failure
 from fencepost.web.regression.fixture import ReplayFixture
 from fencepost.web.regression.originals import (
@@ -36,7 +36,7 @@ from fencepost.web.regression.originals import (
 
 PLUGIN_NAME = "fencepost-regression"
 
-_ORIGINAL_RUN = pytest.StashKey[Sequence[OriginalRun] | Inconclusive]()
+ORIGINAL_RUN = pytest.StashKey[Sequence[OriginalRun] | Inconclusive]()
 _FIXTURE = pytest.StashKey[ReplayFixture]()
 
 
@@ -51,9 +51,9 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
                 items[index] = stand_in_for(item, items)
                 _drop_automatic_fixtures(item)
             except Inconclusive as error:
-                item.stash[_ORIGINAL_RUN] = error
+                item.stash[ORIGINAL_RUN] = error
             except UnsupportedRelease as error:
-                item.stash[_ORIGINAL_RUN] = Inconclusive(str(error))
+                item.stash[ORIGINAL_RUN] = Inconclusive(str(error))
 
 
 def _drop_automatic_fixtures(test: pytest.Item) -> None:
@@ -71,7 +71,7 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
     """Return the fixture for a regression test whose originals have run. The caller must close it."""
     __tracebackhide__ = True
     marked = Marked.on(test)
-    originals = test.stash[_ORIGINAL_RUN]
+    originals = test.stash[ORIGINAL_RUN]
     if isinstance(originals, Inconclusive):
         raise originals.with_traceback(None)
     for original in originals:
@@ -123,7 +123,7 @@ class RegressionTests:
         test.ihook.pytest_runtest_logstart(nodeid=test.nodeid, location=test.location)
         with contextlib.ExitStack() as stack:
             items = pairwise([item, *item.stash[OTHER_ORIGINALS], test])
-            test.stash[_ORIGINAL_RUN] = [stack.enter_context(running(*each)) for each in items]
+            test.stash[ORIGINAL_RUN] = [stack.enter_context(running(*each)) for each in items]
             run_test(test, nextitem=nextitem)
         test.ihook.pytest_runtest_logfinish(nodeid=test.nodeid, location=test.location)
         return True
@@ -140,7 +140,7 @@ class RegressionTests:
             return (yield)
         except RaceFound as error:
             if fixture and not fixture.dispatcher.obstacle:
-                rewrite_failure(error, fixture.dispatcher.requests)
+                rewrite_failure(error, fixture.dispatcher.requests, partial(command_for, item.config))
             raise
         finally:
             if fixture and fixture.dispatcher.obstacle:

@@ -18,7 +18,7 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal, TestsEnded
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import UnitKind
-from fencepost.web.plugin.configuration import scope_of
+from fencepost.web.plugin.configuration import COMMAND, scope_of
 from fencepost.web.plugin.django_setup import django_setup_advice
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import accept_findings, write_results
@@ -40,17 +40,22 @@ class ReportingHooks:
         self._path = path
         self._options = options
         self._entries = entries
-        self._scope = scope_of(config)
+        self.scope = scope_of(config)
         self._report: Report | None = None
 
     def wait_for_room(self) -> None:
         self._monitor.wait(Goal.ROOM)
 
+    def wait_for_end(self) -> None:
+        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
+            service.ask(TestsEnded())  # if it has died, the end of the session finds that out
+        self._monitor.wait(Goal.END)
+
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
         if report.when == "call" or not report.passed:
             test = one_line(report.nodeid)
-            outcomes = self._scope.outcomes
+            outcomes = self.scope.outcomes
             outcomes[test] = report.passed and outcomes.get(test, True)  # a test may have subtests
         with self._monitor.making_way():
             yield
@@ -68,10 +73,8 @@ class ReportingHooks:
         monitor = self._monitor
         with monitor.in_background() if has_workers else contextlib.nullcontext():
             result = yield
-        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
-            service.ask(TestsEnded())  # if it has died, the end of the session finds that out
-        monitor.wait(Goal.END)
-        self._scope.is_finished = True
+        self.wait_for_end()
+        self.scope.is_finished = True
         return result
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -105,7 +108,7 @@ class ReportingHooks:
         return Monitor(self._path, display, self._report_on)
 
     def _report_on(self, results: Results) -> Report:
-        return Report(results=results, scope=self._scope, options=self._options, entries=self._entries)
+        return Report(results=results, scope=self.scope, options=self._options, entries=self._entries)
 
     def _finish(self, session: pytest.Session) -> Report:
         try:
@@ -118,14 +121,14 @@ class ReportingHooks:
             results.failures.append(str(PYTEST.lacks("TerminalReporter.build_summary_stats_line")))
         results.has_failed_tests = session.testsfailed > 0
         if results.has_deselected_tests:
-            self._scope.has_whole_files = False
-        self._scope.has_all_requests = not results.edits.unaffected
+            self.scope.has_whole_files = False
+        self.scope.has_all_requests = not results.edits.unaffected
         report = self._report_on(results)
         if report.reach.has_whole_suite and self._options.revision is None:
             report = replace(report, unmatched=self._unmatched(results))
         else:  # they may name something that the other tests reach
             results.caveats.update(self._unmatched(results))
-        if not self._scope.outcomes:
+        if not self.scope.outcomes and COMMAND not in self._config.stash:
             report = replace(report, setup_advice=django_setup_advice(self._config))
         if self._options.accept:
             report = accept_findings(report)

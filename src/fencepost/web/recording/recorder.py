@@ -72,6 +72,8 @@ class Recorder:
         """The node id of the test that is running."""
         self.test_file = ""
         """The path of the file that contains that test."""
+        self.is_between_tests = False
+        """Whether no test is running, as when Django's runner seeds the database. Nothing is a unit then."""
         self.is_in_fixture = False
         self.invariants: Invariants = {}
         """The invariants that apply to the test that is running."""
@@ -185,6 +187,7 @@ class Recorder:
         outer = self._own_trace.get()
         enclosing = self._active.get(outer) if outer else None
         is_set_up = self.is_in_fixture and request.kind is UnitKind.COMMAND  # such as the project's own `migrate`
+        is_set_up |= self.is_between_tests
         if getpid() != self._pid or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return

@@ -3,8 +3,7 @@
 ``race`` shows up to ten statements of each actor in full. For a request, those are mostly sessions and password hashes.
 """
 
-import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from fencepost.findings import styles
@@ -21,7 +20,7 @@ from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence,
 from fencepost.web.regression.actors import RequestActor
 
 
-def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor]) -> None:
+def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor], command_for: Callable[[str], str]) -> None:
     """Run the failing schedule once more for its timeline. Leave the error as it is unless two requests have raced."""
     if requests.keys() != {0, 1} or len(error.diagnostic.actors) != len(requests):
         return
@@ -31,7 +30,7 @@ def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor]) -> N
     except (NotExamined, Inconclusive):  # an actor may do more than make its request
         return
     error.diagnostic = _with_timeline(error.diagnostic, run).printable()
-    command = shlex.join(["pytest", "--fencepost", first.part.replayer.recording.test])
+    command = command_for(first.part.replayer.recording.test)
     remarks = [Remark("note", note) for note in error.diagnostic.notes]
     remarks.append(Remark("help", f"to see the finding and how to fix it, run {command}"))
     error.args = (styles.plain(diagnostic_lines(error.diagnostic, remarks=remarks)),)

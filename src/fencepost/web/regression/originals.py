@@ -71,6 +71,10 @@ def stand_in_for(test: pytest.Item, collected: Sequence[pytest.Item]) -> pytest.
     return first
 
 
+def missing_original(node_id: str) -> Inconclusive:
+    return Inconclusive(f"there is no test {node_id}; if it was renamed, update @pytest.mark.{MARKER}")
+
+
 def _collect(node_id: str, test: pytest.Item, collected: Sequence[pytest.Item]) -> pytest.Item:
     known = {node.path: node for item in collected for node in item.listchain() if _is_file_or_directory(node)}
     path = test.config.rootpath / node_id.partition("::")[0]
@@ -79,7 +83,7 @@ def _collect(node_id: str, test: pytest.Item, collected: Sequence[pytest.Item]) 
     except (Exception, pytest.skip.Exception) as error:
         raise Inconclusive(f"cannot collect {node_id} ({error_text(error)})") from error
     if original is None:
-        raise Inconclusive(f"there is no test {node_id}; if it was renamed, update @pytest.mark.{MARKER}")
+        raise missing_original(node_id)
     original.stash[_OWN_NODE_ID] = node_id
     return original
 
@@ -154,7 +158,7 @@ class OriginalRun:
 
 
 @contextlib.contextmanager
-def running(original: pytest.Item, nextitem: pytest.Item) -> Iterator[OriginalRun]:
+def running(original: pytest.Item, nextitem: pytest.Item | None, *, log: bool = False) -> Iterator[OriginalRun]:
     """Run the original, and keep the checkpoints of its requests within the context."""
     recorder = Recorder(functions=original.config.getini("fencepost_functions"), max_alike=MAX_ALIKE)
     recorder.test = own_node_id(original)
@@ -162,7 +166,7 @@ def running(original: pytest.Item, nextitem: pytest.Item) -> Iterator[OriginalRu
     candidates = []
     try:
         with recorder.installed(), recorder.watching(original):
-            reports = run_test(original, log=False, nextitem=nextitem)
+            reports = run_test(original, log=log, nextitem=nextitem)
         candidates = recorder.take_candidates()
         yield OriginalRun(
             test=recorder.test,

@@ -24,6 +24,18 @@ from fencepost.web.reporting.verdict import Breakdown, Doubt, Status, Verdict, c
 MAX_NAMES = 3
 
 
+class Command:
+    """The command with which the user runs the tests. This one is pytest."""
+
+    verbose_flag = "-v"
+
+    def for_tests(self, tests: Sequence[str], root: Path, arguments: Sequence[str]) -> list[str]:
+        """Return the command line that examines the tests with these node ids, which are relative to ``root``."""
+        names = (test.partition("::") for test in tests)
+        paths = [relative_path(root / file) + separator + name for file, separator, name in names]
+        return ["pytest", "--fencepost", *arguments, *paths]
+
+
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
     """The options that affect only the verdict and the reports."""
@@ -36,6 +48,7 @@ class ReportOptions:
     is_sqlite_only: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
     """The production settings, as they may be shown."""
+    command: Command = field(default_factory=Command)
     arguments: Sequence[str] = ()
     """The arguments of the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
@@ -158,12 +171,11 @@ class Report:
         return problems
 
     def rerun_command(self, finding: Finding) -> str:
-        names = (test.partition("::") for test in finding.tests)
-        tests = [relative_path(self.scope.root / file) + separator + name for file, separator, name in names]
-        command = ["pytest", "--fencepost", *self.options.arguments]
+        command = self.options.command
+        arguments = [*self.options.arguments]
         if not finding.is_harmful:
-            command.append("--fencepost-strict" if self.options.strict else "-v")
-        return shlex.join([*command, *tests])
+            arguments.append("--fencepost-strict" if self.options.strict else command.verbose_flag)
+        return shlex.join(command.for_tests(finding.tests, self.scope.root, arguments))
 
     @cached_property
     def _new(self) -> list[Finding]:

@@ -179,7 +179,7 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     if coverage.examined:
         lines += row("found", describe_found(report), styles.BAD if report.failing else "")
     if coverage.examined and not report.errors:
-        hint = "" if options.verbose else " (or -v) has details"
+        hint = "" if options.verbose else f" (or {options.command.verbose_flag}) has details"
         lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME) + hint))
     if report.update:
         lines += row("accepted", report.update)

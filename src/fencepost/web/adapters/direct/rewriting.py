@@ -50,7 +50,9 @@ class CallWatch:
         self._patches = contextlib.ExitStack()
 
     def __enter__(self) -> Self:
-        functions = functions_behind(getattr(self._test, "function", None))
+        # Under Django's runner, the function of the item only lets a `TestCase` run its method.
+        method = getattr(getattr(self._test, "cls", None), self._test.name, None)
+        functions = functions_behind(method or getattr(self._test, "function", None))
         rewritten = [self._rewrite(each) for each in functions if owner_of(each, self._path) is Owner.TESTS]
         self.sees_test = all(rewritten)
         _watches.append(self)

@@ -52,8 +52,9 @@ _OCCASIONS = {
     Scenario.CRASH: "despite_a_crash",
 }
 _USAGE = (
-    "Copy this file into your tests as test_NAME.py, and run it with plain pytest. The test that the marker names runs"
-    " first, with its fixtures and mocks. Its requests are then replayed on a copy of its database, in PostgreSQL."
+    "Copy this file into your tests as test_NAME.py, and run it with plain pytest, or with manage.py test"
+    " --testrunner fencepost.django.Runner. The test that the marker names runs first, with its fixtures and mocks."
+    " Its requests are then replayed on a copy of its database, in PostgreSQL."
 )
 
 

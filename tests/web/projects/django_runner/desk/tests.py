@@ -1,0 +1,21 @@
+from django.test import Client, TestCase, TransactionTestCase, tag
+
+
+class Payments(TestCase):
+    @tag("money")
+    def test_pay(self):
+        self.client.post("/pay")
+
+
+class Visits(TestCase):
+    @classmethod
+    def setUpTestData(cls):
+        Client().post("/visit")
+
+    def test_visit(self):
+        pass
+
+
+class Flushing(TransactionTestCase):
+    def test_that_deletes_the_seeded_rows(self):
+        pass
