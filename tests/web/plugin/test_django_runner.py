@@ -45,7 +45,8 @@ def test_a_race_goes_from_red_to_green_within_all_that_the_runner_sets_up(desk):
     options = f"{RUNNER} --site north --parallel 2"
     found = manage(desk, f"{options} --fencepost-pairs 0")
     assert found.exit_status == 1
-    assert found.examined == set(found.report["endpoints"]) == {"POST /pay", "POST /visit"}
+    assert found.examined == {"POST /pay", "POST /visit", "function desk.models.Card.reset"}
+    assert found.examined == set(found.report["endpoints"])
     assert set(found.symptoms()) == {"POST /pay"}
     assert "no_card_is_overdrawn" in found.summary
     assert f"reproduce: python manage.py test desk.tests.Payments.test_pay {options}\n" in found.summary

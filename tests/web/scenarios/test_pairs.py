@@ -90,7 +90,7 @@ class Checkpoint:
 
 
 def member_with(endpoint, footprint, *, is_partner=False, memory_bytes=0):
-    recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner)
+    recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner, is_discovered=False)
     return Member(recording, Checkpoint(), memory_bytes, is_other_payload=False, footprint=footprint)
 
 

@@ -50,3 +50,12 @@ def test_a_view_that_is_named_like_a_test(post_with_wallet):
 def test_async_views(rf, db):
     assert async_to_sync(views.open_later)(rf.post("")).status_code == 200
     assert async_to_sync(views.OpenLater.as_view())(rf.post("")).status_code == 200
+
+
+@pytest.fixture
+def response(rf, db):
+    return views.open_wallet(rf.post(""))
+
+
+def test_a_fixture_calls_the_view(response):
+    assert response.status_code == 200

@@ -1,5 +1,7 @@
 from django.test import Client, TestCase, TransactionTestCase, tag
 
+from desk.models import Card
+
 
 class Payments(TestCase):
     @tag("money")
@@ -13,7 +15,7 @@ class Visits(TestCase):
         Client().post("/visit")
 
     def test_visit(self):
-        pass
+        Card.objects.get().reset()
 
 
 class Flushing(TransactionTestCase):

@@ -1,0 +1,141 @@
+"""Functions that a test calls directly are units of work, without any configuration."""
+
+import contextlib
+import functools
+import inspect
+import warnings
+from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+from asgiref.sync import async_to_sync, sync_to_async
+from django.utils.functional import SimpleLazyObject
+
+from fencepost.web.adapters.direct import rewriting
+from fencepost.web.adapters.direct.callees import functions_behind, is_async
+from fencepost.web.adapters.direct.rewriting import CallWatch, as_called_from
+from fencepost.web.recording.discovery import NO_CHECKPOINT
+
+
+def errors_by_place(outcome):
+    return {each["location"]["function"]: each for each in outcome.report["findings"] if each["harmful"]}
+
+
+def test_only_the_outermost_functions_under_test_are_examined(project):
+    outcome = project("django_direct").run()
+    assert "10 passed" in outcome.output
+    errors = errors_by_place(outcome)
+    assert {place: each["symptom"] for place, each in errors.items()} == {
+        "Sack.grind": "applied-twice",
+        "Counter.hand_out": "accepted-twice",
+        "weigh": "lost-update",
+        "tip": "lost-update",
+    }
+    assert "is 114; a run without the race leaves 107" in errors["Sack.grind"]["difference"]
+    assert errors["tip"]["endpoints"] == ["POST mill.views.tip"]
+    assert "this assumes that two processes call the function at once" in outcome.summary
+    assert outcome.examined - outcome.symptoms().keys() == {
+        "POST /fee",
+        "function mill.models.Farmer.owe",
+        "function mill.models.Sack.bill",
+        "function mill.services.lend_under_lock",
+    }
+    assert list(outcome.report["dismissed"]["safe-caller"]) == ["function mill.models.Farmer.owe"]
+    assert outcome.report["not_examined"] == {str(NO_CHECKPOINT): ["function mill.services.waive"]}
+    assert not outcome.report["errors"]
+
+
+@pytest.mark.slow
+def test_a_method_goes_from_red_to_green(project):
+    mill = project("django_direct")
+    mill.keep_regression_tests(mill.run("-k", "unsaved"))
+    assert mill.run_regression_tests() == (["flour is 114, not 107"], 0)
+    mill.edit(
+        [
+            ("mill/models.py", "not self.is_ground", "not Sack.objects.select_for_update().get(pk=self.pk).is_ground"),
+            ("test_mill.py", "assertNumQueries(4)", "assertNumQueries(5)"),
+        ]
+    )
+    assert mill.run_regression_tests() == ([], 1)
+    assert mill.run("test_mill.py", "-k", "unsaved").exit_status == 0
+
+
+@pytest.mark.slow
+def test_each_actor_has_its_own_session_and_instances(project):
+    outcome = project("sqlalchemy_direct").run()
+    assert outcome.symptoms() == {
+        "function ferry.count_trip": {"lost-update"},
+        "function ferry.count_repair": {"lost-update"},
+        "function ferry.take_fare": {"lost-update"},
+        "POST ferry.book": {"accepted-twice"},
+    }
+    assert outcome.examined == {*outcome.symptoms(), "function ferry.refuel"}
+
+
+def watching(function, config, intercept=lambda callee, _caller: callee):
+    item = SimpleNamespace(function=function, name=function.__name__, path=Path(__file__), config=config)
+    return CallWatch(item, intercept)
+
+
+class Sample(dict):
+    def helper(self):
+        return super().get("absent", abs(-1))
+
+    @mock.patch("os.altsep", "")
+    def check(self):
+        assert self.helper() == len(locals()) + 1
+
+
+@pytest.mark.unit
+def test_a_watched_test_behaves_as_before(pytestconfig):
+    callees = []
+    code = Sample.helper.__code__
+    watch = watching(Sample.check, pytestconfig, lambda callee, _caller: callees.append(callee) or callee)
+    with watch, pytest.raises(AssertionError, match="where 1 = helper"):
+        Sample().check()
+    assert {abs, len, super} <= set(callees)
+    assert Sample.helper.__code__ is code
+
+
+@pytest.mark.unit
+def test_code_that_differs_from_its_source_is_left_alone(pytestconfig):
+    def instrumented():
+        return abs(-1000)
+
+    instrumented.__code__ = instrumented.__code__.replace(co_names=("str",))
+    with watching(instrumented, pytestconfig) as watch:
+        assert (instrumented(), watch.sees_test) == ("-1000", False)
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize("module", [contextlib, inspect, mock])
+def test_each_function_of_real_code_gets_its_own_counterpart(module):
+    rewritten = rewriting._rewritten_code(module.__file__, None)
+    assert len(rewritten) > 50
+    for old, new in rewritten.items():
+        assert (new.co_qualname, new.co_freevars, new.co_flags) == (old.co_qualname, old.co_freevars, old.co_flags)
+
+
+@pytest.mark.unit
+def test_a_warning_still_names_the_line_of_the_test():
+    def deprecated():
+        warnings.warn("old", stacklevel=2)
+
+    frame = inspect.currentframe()
+    line, call = frame.f_lineno, as_called_from(frame, deprecated)
+    with pytest.warns(UserWarning, match="old") as caught:
+        call()
+    assert (caught[0].filename, caught[0].lineno) == (__file__, line)
+
+
+@pytest.mark.unit
+def test_a_function_is_found_behind_its_wrappers():
+    def function():
+        pass
+
+    wrappers = [functools.partial(function), lambda: function(), sync_to_async(function)]  # noqa: PLW0108 - a closure
+    wrappers.append(async_to_sync(wrappers[-1]))
+    assert [functions_behind(each)[-1] for each in wrappers] == [function] * 4
+    assert list(map(is_async, wrappers)) == [False, False, True, False]
+    assert functions_behind(SimpleLazyObject(pytest.fail)) == []
