@@ -76,7 +76,9 @@ def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     if tables and tables.isdisjoint(_written_tables(alone)) and not is_undecided:
         return _caught_failure(alone) or _unwritten(tables)
     if not alone.observation.changed_tables:  # it has executed the writes of its test, as to save a row unchanged
-        return _caught_failure(alone) or Unsuitable("changes no rows when it is replayed on PostgreSQL")
+        # The test of a function may provoke a database error, in order to see it handled.
+        failure = None if part.replayer.recording.is_discovered else _caught_failure(alone)
+        return failure or Unsuitable("changes no rows when it is replayed on PostgreSQL")
     return None
 
 

@@ -71,16 +71,16 @@ class Discovery:
 
     def note_call(self, endpoint: str, trace: RequestTrace) -> bool:
         """Take note of a call that has ended, and return whether it has written something new."""
-        known = self._writes.setdefault(endpoint, set())
-        is_new = trace.has_own_writes and not trace.writes <= known
+        is_new = trace.has_own_writes and not trace.writes <= self._writes.get(endpoint, set())
         self._idle_calls[endpoint] = 0 if is_new else self._idle_calls[endpoint] + 1
         if trace.snapshot is not None:
-            known.update(trace.writes)
+            self._writes.setdefault(endpoint, set()).update(trace.writes)
         return is_new
 
-    def forget(self, endpoint: str) -> None:
-        """Give a function checkpoints again, because those of a test that it has only arranged are discarded."""
-        self._idle_calls.pop(endpoint, None)
+    def end_test(self) -> None:
+        """Give the functions that write their checkpoints back, since the next test may take another branch."""
+        for endpoint in self._writes:
+            del self._idle_calls[endpoint]
 
 
 def arranges(earlier: RequestTrace, unit: Unit, trace: RequestTrace) -> bool:

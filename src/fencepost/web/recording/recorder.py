@@ -136,6 +136,7 @@ class Recorder:
             candidates, self._candidates = self._candidates, []
             self._ordinals.clear()
             self._functions_called.clear()
+            self._discovery.end_test()
             self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
 
@@ -277,7 +278,6 @@ class Recorder:
             self._functions_called.append(trace)
 
     def _discard(self, endpoint: str) -> None:
-        self._discovery.forget(endpoint)
         self.results.endpoints.pop(endpoint, None)
         self._functions_called = [each for each in self._functions_called if each.ended_as != endpoint]
         for candidate in [each for each in self._candidates if each.recording.endpoint == endpoint]:
@@ -293,7 +293,7 @@ class Recorder:
             return False
         if request.discovered:
             is_new = self._discovery.note_call(endpoint, trace)
-            if not trace.has_own_writes or not (is_new or checkpoint):
+            if not trace.has_own_writes or request.outcome is None or not (is_new or checkpoint):
                 return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if request.is_expected_to_write:

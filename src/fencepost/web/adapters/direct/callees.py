@@ -66,11 +66,14 @@ def _decorated_by(function: FunctionType) -> Iterator[object]:
     """Yield what a function may decorate. A decorator without ``functools.wraps`` has it only in its closure."""
     if "__wrapped__" in vars(function):
         yield vars(function)["__wrapped__"]
-        return
+    else:
+        yield from (value for value in closure_of(function) if type(value) in (FunctionType, MethodType))
+
+
+def closure_of(function: FunctionType) -> Iterator[object]:
     for cell in function.__closure__ or ():
         with contextlib.suppress(ValueError):  # it is empty
-            if type(cell.cell_contents) in (FunctionType, MethodType):
-                yield cell.cell_contents
+            yield cell.cell_contents
 
 
 def without_adapter(callee: Any) -> Any:

@@ -18,7 +18,7 @@ from types import FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from fencepost.program.call_sites import CallSite, CallStack, is_module_under_test
-from fencepost.web.adapters.direct.callees import is_async, without_adapter
+from fencepost.web.adapters.direct.callees import closure_of, is_async, without_adapter
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms import django_instances, sqlalchemy_instances
 from fencepost.web.adapters.orms.django_instances import DjangoInstances
@@ -31,6 +31,11 @@ MAX_OBJECTS = 1000
 
 _HOLDERS = ("django.http.request", "django.db.models.manager", "django.views.generic.base")
 """The modules of those classes of Django whose attributes may be model instances."""
+_BOUND_VALUES: dict[type, Callable[[Any], Iterable[object]]] = {
+    MethodType: lambda method: [method.__self__],
+    FunctionType: closure_of,
+    functools.partial: lambda partial: [partial.func, partial.args, partial.keywords],
+}
 
 
 @dataclass
@@ -125,10 +130,8 @@ def _held_by(holder: Any) -> Iterable[object]:
     for container in (list, tuple, set, frozenset):
         if issubclass(kind, container):
             return container.__iter__(holder)
-    if kind is MethodType:
-        return [holder.__self__]
-    if kind is functools.partial:
-        return [holder.func, holder.args, holder.keywords]
+    if kind in _BOUND_VALUES:
+        return _BOUND_VALUES[kind](holder)
     is_of_orm = django_instances.is_of_orm(holder) or sqlalchemy_instances.is_stored(holder)
     if is_of_orm or issubclass(kind, type) or not any(map(_may_hold_instances, kind.__mro__)):
         return ()

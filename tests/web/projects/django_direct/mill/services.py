@@ -11,7 +11,7 @@ class Counter:
     farmers: list
 
     def __getattr__(self, name):
-        return partial(self.hand_out, {"small_bag": 5}[name])
+        return partial(lambda size: self.hand_out({"small_bag": 5}[size]), name)
 
     def hand_out(self, kilos):
         if self.farmers[0].flour < kilos:
