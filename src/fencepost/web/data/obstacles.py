@@ -58,7 +58,10 @@ class FailsAlone(Mismatch):
 
     code = "fails-alone"
     tolerance = Tolerance.IF_ACCEPTED
-    remedy = "fix that, or set the ini option fencepost_sqlite_only if production uses SQLite"
+    remedy = (
+        "fix that, or set the ini option fencepost_sqlite_only if production uses SQLite; "
+        "if it concerns state outside of the database, such as a search index, mock that or accept the endpoint"
+    )
 
 
 class Blocked(NotExamined):

@@ -13,11 +13,12 @@ from fencepost.storage.sql.summary import Verb
 from fencepost.web.adapters.direct.callees import Owner, functions_behind, is_async, owner_of
 from fencepost.web.adapters.direct.django_views import DirectViews, is_async_class_view
 from fencepost.web.adapters.direct.functions import FunctionCall
-from fencepost.web.adapters.direct.invocations import Invocation, name_in_stacks
+from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.direct.rewriting import as_called_from
 from fencepost.web.adapters.direct.routes import RouteCall, route_of
 from fencepost.web.adapters.tasks.base import Returning, recording
 from fencepost.web.data.obstacles import Unsuitable
+from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.units import FunctionName, Record, Unit, UnitKind
 from fencepost.web.recording.traces import RequestTrace
 
@@ -32,11 +33,12 @@ NO_CHECKPOINT = Unsuitable(
 class Discovery:
     """Turns the calls of tests into units, and learns which functions are worth a checkpoint."""
 
-    def __init__(self, record: Record, views: DirectViews) -> None:
+    def __init__(self, record: Record, views: DirectViews, endpoints: EndpointFilter) -> None:
         self.reached: set[FunctionName] = set()
         """The functions through which a request, a task or a command has written. They are judged there."""
         self._record = record
         self._views = views
+        self._endpoints = endpoints
         self._idle_calls: Counter[str] = Counter()
         self._writes: dict[str, set[Hashable]] = {}
         """The writes of each endpoint that have had a checkpoint."""
@@ -50,7 +52,10 @@ class Discovery:
             return callee
 
         def describe(*arguments: object, **options: object) -> Returning | None:
-            return self._unit_of(Invocation(callee, arguments, options, function))
+            try:
+                return self._unit_of(Invocation(callee, arguments, options, function))
+            except Exception:  # noqa: BLE001 - the test has mocked a framework, and must not see this
+                return None
 
         return recording(as_called_from(caller, callee), describe, self._record, is_async=is_async(callee))
 
@@ -59,13 +64,13 @@ class Discovery:
             return self._views.unit_of(invocation)
         if invocation.function is None:
             return None
-        name = name_in_stacks(invocation.function)
+        name = invocation.name_in_stacks
         if route := route_of(invocation.function):
             return RouteCall(route, invocation, name)
         return FunctionCall(invocation.name, invocation, name)
 
     def wants_checkpoint(self, unit: Unit) -> bool:
-        if unit.discovered in self.reached:
+        if unit.discovered in self.reached or not self._endpoints.admits(unit.endpoint):
             return False
         return unit.kind is UnitKind.REQUEST or self._idle_calls[unit.endpoint] < MAX_IDLE_CHECKPOINTS
 

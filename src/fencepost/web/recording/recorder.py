@@ -1,8 +1,6 @@
 """Watches the requests of the tests, and keeps a checkpoint of each one that writes until its test has ended."""
 
 import contextlib
-import functools
-import sys
 import threading
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
@@ -21,22 +19,17 @@ from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
 from fencepost.web.adapters.direct import django_views, named
 from fencepost.web.adapters.direct.rewriting import CallWatch
-from fencepost.web.adapters.frameworks import django as django_requests
-from fencepost.web.adapters.frameworks import flask, starlette
-from fencepost.web.adapters.orms import django as django_orm
-from fencepost.web.adapters.orms import sqlalchemy
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.orms.sqlalchemy_sessions import noticing_set_up
-from fencepost.web.adapters.tasks import celery, commands, django_tasks, dramatiq, huey, rq
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit, without_operation
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
-from fencepost.web.recording import redis
 from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.recording.discovery import NO_CHECKPOINT, Discovery, arranges
 from fencepost.web.recording.handoffs import Handoffs
+from fencepost.web.recording.hooks import hooks_for, is_orm_imported
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
@@ -90,27 +83,20 @@ class Recorder:
         self._queries: Counter[Hashable] = Counter()
         self._ordinals: Counter[str] = Counter()
         self._views = django_views.DirectViews(self.record, lambda: self.test_file)
-        self._discovery = Discovery(self.record, self._views)
+        self._discovery = Discovery(self.record, self._views, self._endpoints)
         self._functions_called: list[RequestTrace] = []
         """The writing calls of discovered functions in this test, which may yet turn out to arrange it."""
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        """Hook into the frameworks, the queues, the ORMs and the clients of Redis, whenever they are imported."""
+        """Hook into the libraries and the named functions, whenever they are imported."""
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._handoffs.followed())
-            for framework in (django_requests, flask, starlette):
-                stack.enter_context(self._hooked(framework.MODULE, functools.partial(framework.hook, self.record)))
+            for module, hook in hooks_for(self.record, self.trace, self._current_trace):
+                stack.enter_context(self._hooked(module, hook))
             stack.enter_context(self._hooked(django_views.MODULE, self._views.hook))
-            for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
-                for module in adapter.MODULES:
-                    stack.enter_context(self._hooked(module, functools.partial(adapter.hook, self.record)))
             for path in self._functions:
                 stack.enter_context(named.hook(self.record, path))
-            for orm in (django_orm, sqlalchemy):
-                stack.enter_context(self._hooked(orm.MODULE, functools.partial(orm.hook, self.trace)))
-            for module in redis.MODULES:
-                stack.enter_context(self._hooked(module, functools.partial(redis.hook, self._current_trace)))
             yield
 
     def _hooked(self, module: str, hook: ModulePatch) -> contextlib.AbstractContextManager[None]:
@@ -127,8 +113,9 @@ class Recorder:
             yield
 
     def _intercept(self, callee: Any, caller: FrameType) -> Any:
-        has_orm = django_orm.MODULE in sys.modules or sqlalchemy.MODULE in sys.modules
-        return self._discovery.intercept(callee, caller, self.test_file) if has_orm and not self._active else callee
+        if self._active or not is_orm_imported():
+            return callee
+        return self._discovery.intercept(callee, caller, self.test_file)
 
     def take_candidates(self) -> list[Candidate]:
         """Return the candidates since the last call. The caller must close them."""
@@ -224,7 +211,7 @@ class Recorder:
         trace.discovered = request.discovered
         self._prepare(request, trace)
         with self._lock:
-            self.results.requests += request.discovered is None
+            self.results.requests += 0 if request.discovered else 1
             try:
                 checkpoint = None if trace.obstacle else Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it
@@ -234,9 +221,7 @@ class Recorder:
         return checkpoint
 
     def _prepare(self, request: Unit, trace: RequestTrace) -> None:
-        if request.discovered and not (
-            self._endpoints.admits(request.endpoint) and self._discovery.wants_checkpoint(request)
-        ):
+        if request.discovered and not self._discovery.wants_checkpoint(request):
             trace.obstacle = NO_CHECKPOINT
             return
         try:

@@ -225,8 +225,8 @@ class Report:
             return f"no test has run; {self.setup_advice}" if self.setup_advice else "no test has run"
         if not results.requests and not results.endpoints:
             return (
-                "no test made a request to Django, Flask, FastAPI or Starlette, or ran a task or a command; "
-                "use their test clients, since requests to a live server cannot be replayed"
+                "no test made a request to Django, Flask, FastAPI or Starlette, or ran a task, a command or a function "
+                "that writes; use their test clients, since requests to a live server cannot be replayed"
             )
         if results.is_out_of_time:
             return "the time has run out; raise --fencepost-max-time"

@@ -2,7 +2,7 @@
 
 The order is breadth first. A job is examined in stages, and the job with the fewest stages behind it goes first. So
 each request gets its most promising schedules before any gets more, and no long one holds up the others.
-Discovered functions come after all other units.
+Discovered functions come after the other units.
 
 Invariants
 ----------
@@ -76,9 +76,14 @@ class OpenJob:
 
     @property
     def urgency(self) -> tuple[bool, int, bool, int]:
-        """The sort key: the lowest goes first. The only stage of a pair or a partner counts as a second stage."""
-        turn = 1 if self.job.is_pair or self.job.is_partner else self.stages
-        return self.job.is_discovered, turn, self.job.is_of_fixture, self.number
+        """The sort key: the lowest goes first. The only stage of a pair or a partner counts as a second stage.
+
+        So does the first stage of a discovered function, since later requests cannot join the pool before that.
+        """
+        job = self.job
+        turn = 1 if job.is_pair or job.is_partner else max(self.stages, job.is_discovered)
+        is_last = job.is_discovered and (job.is_pair or self.stages > 0)
+        return is_last, turn, job.is_of_fixture or job.is_discovered, self.number
 
     def close_checkpoints(self) -> None:
         for checkpoint in self.checkpoints:

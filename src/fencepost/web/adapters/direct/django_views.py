@@ -21,7 +21,7 @@ from uuid import UUID
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.program.call_sites import is_under_test
 from fencepost.web.adapters.direct.callees import functions_behind
-from fencepost.web.adapters.direct.invocations import Invocation, name_in_stacks
+from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.django_private import DJANGO
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
 from fencepost.web.adapters.frameworks.django import payload_of_request, response_of
@@ -98,8 +98,7 @@ class DirectViews:
         for function in functions_behind(invocation.callee):
             if view := vars(function).get("view_class") or vars(function).get("cls"):  # a ViewSet has the latter
                 return ViewCall(_name_of(view), invocation, view) if is_async_class_view(function) else None
-        assert invocation.function is not None
-        return ViewCall(invocation.name, invocation, discovered=name_in_stacks(invocation.function))
+        return ViewCall(invocation.name, invocation, discovered=invocation.name_in_stacks)
 
     def running_view(self) -> str | None:
         """Return the name of the outermost view that is being called with a request from a factory."""

@@ -45,7 +45,7 @@ class Invocation:
     callee: Callable[..., Any]
     arguments: Sequence[Any]
     options: Mapping[str, Any]
-    function: FunctionType | None = None
+    function: Callable[..., Any] | None = None
     """The function of the project that it runs, unless it is a class-based view."""
     typed_words: Words = field(default=Words(), init=False)
     _django: DjangoInstances = field(default_factory=DjangoInstances, init=False)
@@ -54,7 +54,12 @@ class Invocation:
     @property
     def name(self) -> str:
         assert self.function is not None
-        return dotted_name(self.function)
+        return f"{self.function.__globals__.get('__name__')}.{self.name_in_stacks.name.replace('.<locals>', '')}"
+
+    @property
+    def name_in_stacks(self) -> FunctionName:
+        assert self.function is not None
+        return FunctionName(self.function.__code__.co_filename, self.function.__code__.co_qualname)
 
     def note_arguments(self) -> None:
         """Find the model instances and their unsaved changes. This runs in the test, just before the checkpoint."""
@@ -92,14 +97,6 @@ class Invocation:
         lines = islice(enumerate(linecache.getlines(code.co_filename), 1), code.co_firstlineno - 1, None)
         line = next((number for number, text in lines if f"def {code.co_name}" in text), code.co_firstlineno)
         return (CallSite(code.co_filename, line, code.co_qualname),)
-
-
-def dotted_name(function: FunctionType) -> str:
-    return f"{function.__globals__.get('__name__')}.{function.__code__.co_qualname}"
-
-
-def name_in_stacks(function: FunctionType) -> FunctionName:
-    return FunctionName(function.__code__.co_filename, function.__code__.co_qualname)
 
 
 def _run_without_loop(coroutine: Coroutine[Any, Any, Any]) -> Any:

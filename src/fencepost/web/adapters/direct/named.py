@@ -39,8 +39,10 @@ def _patch(record: Record, path: str, names: list[str], module: ModuleType) -> c
     if not isinstance(function, FunctionType):
         return contextlib.nullcontext()
 
+    innermost = inspect.unwrap(function, stop=lambda each: not inspect.isfunction(vars(each)["__wrapped__"]))
+
     def describe(*args: object, **kwargs: object) -> FunctionCall:
-        return FunctionCall(path, Invocation(function, args, kwargs, inspect.unwrap(function)))
+        return FunctionCall(path, Invocation(function, args, kwargs, innermost))
 
     recorded = recording(function, describe, record)
     if not classes:

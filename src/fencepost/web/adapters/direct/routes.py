@@ -2,9 +2,9 @@
 
 import contextlib
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
 from http import HTTPStatus
-from types import FunctionType
 from typing import Any
 
 from fencepost.web.adapters.direct.callees import functions_behind
@@ -16,7 +16,7 @@ from fencepost.web.adapters.orms.base import RowGone
 from fencepost.web.data.units import FunctionName, Production, Words
 
 
-def route_of(function: FunctionType) -> Any:
+def route_of(function: Callable[..., Any]) -> Any:
     """Return the route of a function, or None. The router whose decorator has added it is in the same module."""
     fastapi = sys.modules.get("fastapi")
     kinds = (fastapi.APIRouter, fastapi.FastAPI) if fastapi else ()
