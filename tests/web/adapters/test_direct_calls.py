@@ -28,7 +28,7 @@ def test_only_the_outermost_functions_under_test_are_examined(project):
     errors = errors_by_place(outcome)
     assert {place: each["symptom"] for place, each in errors.items()} == {
         "Sack.grind": "applied-twice",
-        "Counter.hand_out": "accepted-twice",
+        "Counter.__getattr__.hand_out": "accepted-twice",
         "weigh": "lost-update",
         "tip": "lost-update",
     }

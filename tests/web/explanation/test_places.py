@@ -67,7 +67,7 @@ def test_a_pair_is_part_of_the_finding_of_the_side_without_the_lock(outcome, err
     ids=["fakes", "a view in a test file", "an installed project"],
 )
 def test_only_lines_of_the_application_can_be_the_place(outermost_first, kept, monkeypatch):
-    monkeypatch.setattr(call_sites, "PROJECT_DIRECTORY", str(PROJECTS / "django_places"))
+    monkeypatch.setattr("fencepost.web.data.project.PROJECT_DIRECTORY", str(PROJECTS / "django_places"))
     stack = tuple(CallSite(path, 1, "function") for path in reversed(outermost_first))
     assert call_sites.application_sites(stack) == stack[-kept:]
 

@@ -11,12 +11,12 @@ class Counter:
     farmers: list
 
     def __getattr__(self, name):
-        return partial(lambda size: self.hand_out({"small_bag": 5}[size]), name)
+        def hand_out(kilos):
+            if self.farmers[0].flour < kilos:
+                raise ValueError("not enough flour")
+            Farmer.objects.update(flour=F("flour") - kilos)
 
-    def hand_out(self, kilos):
-        if self.farmers[0].flour < kilos:
-            raise ValueError("not enough flour")
-        Farmer.objects.update(flour=F("flour") - kilos)
+        return partial(hand_out, {"small_bag": 5}[name])
 
 
 async def weigh(sack):

@@ -72,11 +72,13 @@ def test_drive(request):
     return HttpResponse()
 
 
+@transaction.non_atomic_requests
 async def open_later(request):
     await Wallet.objects.acreate()
     return HttpResponse()
 
 
+@method_decorator(transaction.non_atomic_requests, name="dispatch")
 class OpenLater(View):
     async def post(self, request):
         await Wallet.objects.acreate()
