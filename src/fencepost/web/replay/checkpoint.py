@@ -117,11 +117,11 @@ def _be_checkpoint(
     if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
     channel.send(None)
+    limit_resources()
     channel = _branch(channel)
     _, (lifeline,) = channel.receive_with_attachments()
     tether(lifeline, -getpgrp())
     nice(NICENESS)
-    limit_resources()
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
     ForkServer(request, request_time, channel, inherited, invariants).serve(threads)
 

@@ -19,8 +19,8 @@ from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.replay.checkpoint import branch_of
 
-MAX_READERS = 32
-MAX_NOTES = 24
+MAX_READERS = 16
+MAX_NOTES = 12
 READERS_PER_NOTE = 3
 """How many readers are asked about one note. Each costs about as much as two schedules."""
 
