@@ -104,11 +104,12 @@ def test_the_examiner_does_not_wait_for_a_silent_checkpoint(monkeypatch, method)
 
 
 def test_a_bug_in_the_recorder_is_reported_and_not_raised(monkeypatch):
-    monkeypatch.setattr(traces.RequestTrace, "add", lambda *_: 1 / 0)
+    monkeypatch.setattr(traces.RequestTrace, "add", lambda *_, **__: 1 / 0)
     watcher = recorder.Recorder()
-    with watcher.record(SimpleNamespace(endpoint="POST /a", is_expected_to_write=True, outcome=None)):
+    unit = {"discovered": None, "before_checkpoint": lambda: None}
+    with watcher.record(SimpleNamespace(**unit, endpoint="POST /a", is_expected_to_write=True, outcome=None)):
         watcher.trace(None)
-    with watcher.record(SimpleNamespace()):
+    with watcher.record(SimpleNamespace(**unit)):
         pass
     assert "ZeroDivisionError" in str(watcher.results.endpoints["POST /a"].obstacles)
     assert "AttributeError" in str(watcher.results.failures)
