@@ -62,6 +62,16 @@ def test_a_method_goes_from_red_to_green(project):
 
 
 @pytest.mark.slow
+def test_a_function_may_rely_on_atomic_requests(project):
+    mill = project("django_direct")
+    mill.edit([("test_mill.py", "with transaction.atomic():", "if True:")])
+    without = mill.run("-k", "needs_a_transaction")
+    assert "TransactionManagementError" in without.summary
+    assert without.exit_status == 2
+    assert mill.run("-k", "needs_a_transaction", "--fencepost-setting=ATOMIC_REQUESTS=True").exit_status == 0
+
+
+@pytest.mark.slow
 def test_each_actor_has_its_own_session_and_instances(project):
     outcome = project("sqlalchemy_direct").run()
     assert outcome.symptoms() == {

@@ -5,6 +5,7 @@ import json
 from dataclasses import dataclass
 
 from fencepost.web.adapters.direct.invocations import Invocation
+from fencepost.web.adapters.orms.django import request_transaction
 from fencepost.web.adapters.tasks.base import RETURNS, outcome_of_error
 from fencepost.web.data.units import Delivery, Ending, FunctionName, Intent, Outcome, Production, UnitKind, Words
 
@@ -54,7 +55,10 @@ class FunctionCall:
         return contextlib.nullcontext()
 
     def replay(self, production: Production) -> Outcome:
-        return Outcome(Ending.ACCEPTED, RETURNS.code, body=as_json(self.invocation.replay(production)), is_json=True)
+        """Call the function. A discovered one is most likely called by a view, so ``ATOMIC_REQUESTS`` applies."""
+        with request_transaction() if self.discovered else contextlib.nullcontext():
+            result = self.invocation.replay(production)
+        return Outcome(Ending.ACCEPTED, RETURNS.code, body=as_json(result), is_json=True)
 
     def failure(self, error: BaseException) -> Outcome:
         return outcome_of_error(error)

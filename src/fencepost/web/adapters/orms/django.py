@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -123,6 +124,13 @@ class DjangoRedirection:
             self._has_missed_copy = True  # and may catch the exception
             self.require_copy()
         self._before_statement(request_stack())
+
+
+def request_transaction() -> contextlib.AbstractContextManager[object]:
+    """Return the transaction that ``ATOMIC_REQUESTS`` gives a view, or else an empty context."""
+    is_in_use = MODULE in sys.modules and django_module("conf").settings.configured
+    is_atomic = is_in_use and django_module("db").connections.settings[ALIAS]["ATOMIC_REQUESTS"]
+    return django_module("db.transaction").atomic() if is_atomic else contextlib.nullcontext()
 
 
 def _is_default(alias: str, databases: Mapping[str, Mapping[str, Any]]) -> bool:
