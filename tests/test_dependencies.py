@@ -38,10 +38,10 @@ def imported_by(source):
 
 
 def test_the_package_imports_what_it_declares():
-    imported = top_level_imports_of(MODULES.values()) - ALWAYS_THERE - {"_pytest"}
+    imported = top_level_imports_of(MODULES.values()) - ALWAYS_THERE - {"_pytest", "_fencepost_pytest"}
     required = modules_of(PROJECT["dependencies"])
     optional = modules_of(requirement for extra in EXTRAS.values() for requirement in extra)
-    assert imported - required - optional == {"black"}  # it is used if the user has it
+    assert imported - required - optional == {"black", "django"}  # they are used if the user has them
     assert required - imported == {"pytest_xdist"}  # users pass -n to pytest, which loads it
 
 

@@ -61,6 +61,7 @@ MAY_SET_ATTRIBUTES = {
     "fencepost.gate.target.environment": {"guard.import_storage"},  # our own object
     "fencepost.gate.target.module_state": {"setattr"},  # restores variables
     "fencepost.web.adapters.orms.django": {"setattr"},  # changes settings
+    "fencepost.web.adapters.orms.sqlalchemy_instances": {"setattr"},  # restores unsaved changes
     "fencepost.web.replay.redis_clients": {"setattr"},  # disconnects a connection
     # These set a callback.
     "fencepost.program.effect_log": {"EFFECT_LOG.at_point"},

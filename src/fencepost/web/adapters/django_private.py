@@ -5,6 +5,7 @@ import sys
 from typing import Any
 
 from fencepost.base.private import Library
+from fencepost.program.attributes import patch_permanently
 
 # ruff: noqa: SLF001 - that is what this module is for
 
@@ -112,4 +113,4 @@ def is_in_own_transaction() -> bool:
 
 def forget_sync_thread() -> None:
     """Make asgiref forget the thread that waits in ``async_to_sync``, as that of an async test does."""
-    importlib.import_module("asgiref.sync").AsyncToSync.executors.current = None
+    patch_permanently(importlib.import_module("asgiref.sync").AsyncToSync.executors, "current", None, create=True)
