@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import sqlalchemy
 
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 
@@ -111,3 +112,13 @@ def listener():  # noqa: ANN201
     """A TCP server that accepts nothing by itself."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         yield server
+
+
+@pytest.fixture
+def django_on_postgres(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run the tests of a Django project on PostgreSQL, if its settings read the variable ``DATABASE``."""
+    server = choose_server(None)
+    database = f"{server.run_name}_django"  # Django creates one for each worker, and drops it
+    url = sqlalchemy.make_url(server.url.text)
+    address = {"HOST": url.host or url.query["host"], "PORT": url.port, "USER": url.username, "PASSWORD": url.password}
+    monkeypatch.setenv("DATABASE", json.dumps({"ENGINE": "django.db.backends.postgresql", "NAME": database, **address}))

@@ -72,6 +72,17 @@ def test_a_function_may_rely_on_atomic_requests(project):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("django_on_postgres")
+def test_an_unreadable_argument_does_not_abort_the_transaction_of_its_test(project):
+    mill = project("django_direct")
+    drop = "transaction.get_connection().cursor().execute('ALTER TABLE mill_farmer DROP flour')"
+    mill.edit([("test_mill.py", "self.farmer.owe(5)", f"{drop}; self.farmer.owe(5)")])
+    outcome = mill.run("-k", "helper_of_a_method or unsaved")
+    assert "2 passed" in outcome.output
+    assert "is 114; a run without the race leaves 107" in errors_by_place(outcome)["Sack.grind"]["difference"]
+
+
+@pytest.mark.slow
 def test_each_actor_has_its_own_session_and_instances(project):
     outcome = project("sqlalchemy_direct").run()
     assert outcome.symptoms() == {

@@ -1,16 +1,13 @@
 """Different requests race if their footprints conflict, whichever tests have made them."""
 
-import json
 import random
 from itertools import combinations
 from types import SimpleNamespace
 from unittest import mock
 
 import pytest
-import sqlalchemy
 
 from fencepost.schedules.footprints import Region
-from fencepost.storage.postgres.server import choose_server
 from fencepost.web.data.footprints import Footprint, conflicts_between
 from fencepost.web.data.obstacles import Blocked, InternalFailure
 from fencepost.web.data.results import pair_of
@@ -55,12 +52,8 @@ def test_requests_of_different_tests_race_on_the_same_rows(project):
 
 
 @pytest.mark.slow
-def test_the_tests_may_run_on_postgresql_and_in_different_workers(project, monkeypatch):
-    server = choose_server(None)
-    database = f"{server.run_name}_pairs"  # Django creates one for each worker, and drops it
-    url = sqlalchemy.make_url(server.url.text)
-    address = {"HOST": url.host or url.query["host"], "PORT": url.port, "USER": url.username, "PASSWORD": url.password}
-    monkeypatch.setenv("DATABASE", json.dumps({"ENGINE": "django.db.backends.postgresql", "NAME": database, **address}))
+@pytest.mark.usefixtures("django_on_postgres")
+def test_the_tests_may_run_on_postgresql_and_in_different_workers(project):
     check_findings(project("django_pairs").run("-n2", "--dist=loadfile"))
 
 

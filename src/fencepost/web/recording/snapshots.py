@@ -9,6 +9,7 @@ from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.row_text import EXACT_OUTPUT, parse_rows, rows_as_json
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
+from fencepost.web.adapters.orms.base import rolled_back
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import Snapshot, TableRows, Value
 from fencepost.web.data.schemas import Schema, TableName, table_keys
@@ -108,19 +109,7 @@ def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> 
 @contextlib.contextmanager
 def _without_side_effects(connection: Any, cursor: Any) -> Iterator[None]:
     """Leave no lock, no setting and no error behind."""
-    ending = ["ROLLBACK TO SAVEPOINT fencepost", "RELEASE SAVEPOINT fencepost"]
-    try:
-        cursor.execute("SAVEPOINT fencepost")
-    except Exception:
-        # A connection in autocommit mode may have executed BEGIN. Trying is the only way to tell with every driver.
-        if not connection.autocommit:
-            raise
-        cursor.execute("BEGIN")
-        ending = ["ROLLBACK"]
-    try:
+    with rolled_back(connection, cursor):
         settings = [f"set_config('{name}', '{value}', true)" for name, value in _POSTGRES_SETTINGS.items()]
         cursor.execute(f"SELECT {', '.join(settings)}")
         yield
-    finally:
-        for statement in ending:
-            cursor.execute(statement)

@@ -1,6 +1,7 @@
 """The interface between the adapter for an ORM and the rest of the plugin."""
 
-from collections.abc import Callable, Hashable, Mapping
+import contextlib
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
@@ -82,3 +83,22 @@ class Redirection(Protocol):
 
     def require_copy(self) -> None:
         """Raise ``NotExamined`` if the replay has tried to bypass the copy."""
+
+
+@contextlib.contextmanager
+def rolled_back(connection: Any, cursor: Any) -> Iterator[None]:
+    """Undo what the block does on a test's connection to PostgreSQL, where an error would abort its transaction."""
+    ending = ["ROLLBACK TO SAVEPOINT fencepost", "RELEASE SAVEPOINT fencepost"]
+    try:
+        cursor.execute("SAVEPOINT fencepost")
+    except Exception:
+        # A connection in autocommit mode may have executed BEGIN. Trying is the only way to tell with every driver.
+        if not connection.autocommit:
+            raise
+        cursor.execute("BEGIN")
+        ending = ["ROLLBACK"]
+    try:
+        yield
+    finally:
+        for statement in ending:
+            cursor.execute(statement)

@@ -6,13 +6,13 @@ An instance stays the same object, with its unsaved changes and whatever else th
 import contextlib
 import importlib
 import sys
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Iterable, Iterator
 from typing import Any
 
 from fencepost.program.attributes import patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
-from fencepost.web.adapters.orms.base import RowGone
+from fencepost.web.adapters.orms.base import RowGone, rolled_back
 
 # ruff: noqa: SLF001 - `_meta` and `_state` are public
 
@@ -118,8 +118,7 @@ def _unsaved_changes(instance: Any) -> dict[str, object]:
     if instance._state.adding or instance.pk is None:
         return values
     try:
-        connection = django_module("db").connections[instance._state.db]
-        with patched(connection, "cursor", connection.create_cursor):  # that one is neither counted nor recorded
+        with _unnoticed(django_module("db").connections[instance._state.db]):
             stored = _row_of(instance).values(*values).first()
     except Exception:  # noqa: BLE001 - as in an async test, whose connection belongs to another thread
         return {}
@@ -127,6 +126,17 @@ def _unsaved_changes(instance: Any) -> dict[str, object]:
         return values
     fields = {each.attname: each for each in instance._meta.concrete_fields}
     return {name: value for name, value in values.items() if not _is_stored_as(value, stored[name], fields[name])}
+
+
+@contextlib.contextmanager
+def _unnoticed(connection: Any) -> Iterator[None]:
+    """Let the ORM use the driver's own cursor, whose queries are neither counted nor recorded."""
+    with contextlib.ExitStack() as stack:
+        if connection.vendor == "postgresql":
+            cursor = stack.enter_context(connection.create_cursor())
+            stack.enter_context(rolled_back(connection.connection, cursor))
+        stack.enter_context(patched(connection, "cursor", connection.create_cursor))
+        yield
 
 
 def _is_stored_as(value: object, stored: object, field: Any) -> bool:
