@@ -72,7 +72,10 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         jobs = [(candidate, _job([candidate], candidate.features)) for candidate in ordered]
         jobs += _surveys(candidates, service) if with_surveys else []
         if not is_affected:
-            jobs = [(candidate, _as_partner(job)) for candidate, job in jobs if job.joins_pool]
+            # The callers that may hold a lock for a discovered function are not examined, so it cannot be a partner.
+            jobs = [
+                (candidate, _as_partner(job)) for candidate, job in jobs if job.joins_pool and not job.is_discovered
+            ]
         # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
         wanted = [
             (candidate, job, stack.enter_context(_branches([candidate], job)))
