@@ -34,7 +34,8 @@ class Note(Generic[HarmfulT]):
     """Returns the finding, with any regression test. The testbed must be set."""
 
     def summary(self, index: int, followers: Followers) -> OpenNote:
-        finding, incident = self.finding, self.harmful.incident
+        finding = self.finding
+        incident = self.harmful.incident
         location = finding.diagnostic.location
         place = f"{location.path}::{location.function}" if location else finding.endpoints[0]
         hazard = "crash" if finding.scenario is Scenario.CRASH else "race"

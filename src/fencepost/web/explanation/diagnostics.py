@@ -288,7 +288,8 @@ def _stale_reads(window: ReadWindow | None, run: RequestRun) -> set[int]:
     """Return the index at which each actor first makes the read of a window."""
     if window is None:
         return set()
-    stack, tables = window.read.request.stack, window.read.effects.tables
+    stack = window.read.request.stack
+    tables = window.read.effects.tables
     reads = [each for each in run.statements if each.request.stack == stack and each.effects.tables == tables]
     return set({statement.actor: statement.began for statement in reversed(reads)}.values())
 

@@ -211,7 +211,8 @@ class Recorder:
         trace.discovered = request.discovered
         self._prepare(request, trace)
         with self._lock:
-            self.results.requests += 0 if request.discovered else 1
+            if not request.discovered:
+                self.results.requests += 1
             try:
                 checkpoint = None if trace.obstacle else Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it

@@ -81,7 +81,8 @@ class OpenJob:
         So does the first stage of a discovered function, since later requests cannot join the pool before that.
         """
         job = self.job
-        turn = 1 if job.is_pair or job.is_partner else max(self.stages, job.is_discovered)
+        counts_as_second = job.is_pair or job.is_partner or (job.is_discovered and self.stages == 0)
+        turn = 1 if counts_as_second else self.stages
         is_last = job.is_discovered and (job.is_pair or self.stages > 0)
         return is_last, turn, job.is_of_fixture or job.is_discovered, self.number
 

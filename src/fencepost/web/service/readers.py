@@ -20,7 +20,9 @@ from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.replay.checkpoint import branch_of
 
 MAX_READERS = 16
+"""How many readers are kept. In a large suite, each idle fork comes to take about 70 MB."""
 MAX_NOTES = 12
+"""How many notes may wait for the readers. Each keeps the forks of its job alive."""
 READERS_PER_NOTE = 3
 """How many readers are asked about one note. Each costs about as much as two schedules."""
 

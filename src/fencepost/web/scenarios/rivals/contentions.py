@@ -76,7 +76,8 @@ class Contention:
 
         The target of a redirect may have the name of the user in it, so compare only the code and the tables.
         """
-        response, usual = alone.results[0].response, part.replayer.recording.code
+        response = alone.results[0].response
+        usual = part.replayer.recording.code
         if response is not None and response.code != usual:
             return f"gets the response {response.code} instead of {usual}"
         # A history has already done what only the first request does.
