@@ -1,8 +1,9 @@
 """The usual fix for each kind of bug, in one line, for all three ways in. ``fencepost explain`` has the long form."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
+from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
 
@@ -16,41 +17,76 @@ class _Terms:
     lock: str
     lock_of_one_table: str
     """For a query with an outer join, whose nullable side PostgreSQL refuses to lock."""
+    refresh: str
+    """What a query needs in order to overwrite an instance that was loaded before."""
+    reload: str
+    """How to read and lock the row of an instance."""
     around_lock: str
     """What follows the lock, unless the code has a transaction already."""
     relative_update: str
     transaction: str
     after_commit: str
+    deferral: str
     catch_duplicate: str
 
+
+@dataclass(frozen=True, kw_only=True)
+class Circumstances:
+    """What is known about the code that is to be fixed."""
+
+    has_transaction: bool = False
+    has_outer_join: bool = False
+    is_loaded: bool = False
+    """Whether the row to lock has been read before."""
+    allows_relative_update: bool = True
+    has_several_rows: bool = False
+    """Whether several rows of one table are to be locked."""
+    new_lock_order: Sequence[str] = ()
+    """The table to lock and one that is now locked before it, if the lock reverses their order."""
+    enclosed_effects: Sequence[str] = ()
+    """The mails and tasks that a new transaction would bring before its commit."""
+    enclosed_calls: Sequence[str] = ()
+    """Likewise, the calls of other services. The code may need their results, so they cannot always move."""
+
+
+_UNKNOWN = Circumstances()
 
 _TERMS = {
     POSTGRESQL: _Terms(
         lock="SELECT ... FOR UPDATE",
         lock_of_one_table="SELECT ... FOR UPDATE OF its table",
+        refresh="",
+        reload="SELECT ... FOR UPDATE",
         around_lock="",
         relative_update="an expression such as SET n = n + 1",
         transaction="one transaction, and roll it back on any exception",
         after_commit="after the commit and outside of any retry loop, or pass it an idempotency_key",
+        deferral="after the commit",
         catch_duplicate="catch the error of the constraint",
     ),
     DataLayer.DJANGO: _Terms(
         lock="select_for_update()",
         lock_of_one_table='select_for_update(of=["self"])',
+        refresh="",
+        reload="select_for_update().get(pk=...)",
         around_lock=" inside transaction.atomic()",
-        relative_update="an F() expression, and save(update_fields=...) for the other columns",
+        relative_update="an F() expression and save(update_fields=...)",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
-        catch_duplicate="write within transaction.atomic(), catch the IntegrityError",
+        deferral="from transaction.on_commit()",
+        catch_duplicate="catch the IntegrityError outside a transaction.atomic() around the write",
     ),
     DataLayer.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",
         lock_of_one_table="select(...).with_for_update(of=Model)",
+        refresh=".execution_options(populate_existing=True)",
+        reload="session.refresh(instance, with_for_update=True)",
         around_lock="",
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
-        catch_duplicate="write within session.begin_nested(), catch the IntegrityError",
+        deferral="after the commit",
+        catch_duplicate="catch the IntegrityError outside a session.begin_nested() around the write",
     ),
 }
 
@@ -67,13 +103,13 @@ _IDEMPOTENCY_KEY = "pass {effect} an idempotency key that is the same in the ret
 _BY_KIND: Mapping[Kind, _Texts] = {
     Kind.LOST_UPDATE: {
         **_STALE_READ,
-        POSTGRESQL: "read the row with {lock}{or_relative_update}",
+        POSTGRESQL: "read the row with {lock}{provisos}{or_relative_update}",
         None: "make the read and the write one atomic step",
     },
     Kind.CHECK_THEN_ACT: {
         **_STALE_READ,
         POSTGRESQL: (
-            "read what the check depends on with {lock}; "
+            "read what the check depends on with {lock}{provisos}; "
             "if that is one row, you can also claim it with a conditional update, and stop if that changes no row"
         ),
         None: "make the check and the write one atomic step",
@@ -85,11 +121,14 @@ _BY_KIND: Mapping[Kind, _Texts] = {
         REDIS: "send all reads in one MULTI/EXEC transaction, or use a single command",
         None: "read everything from one snapshot",
     },
-    Kind.RACE_CONDITION: {None: "make each call atomic, with one transaction or a lock around all of its steps"},
+    Kind.RACE_CONDITION: {
+        POSTGRESQL: "first lock a row that both calls use with {lock}{provisos}",
+        None: "make each call atomic, with one transaction or a lock around all of its steps",
+    },
     Kind.PARTIAL_WRITE: {
         FILES: "write a temporary file, fsync it, and rename it over the original with os.replace()",
         SQLITE: "make all writes of the call in one transaction, and roll it back on any exception",
-        POSTGRESQL: "make all writes of the call in {transaction}",
+        POSTGRESQL: "make all writes of the call in {transaction}{and_defer}",
         REDIS: "make all writes of the call in a single command, one MULTI/EXEC transaction or a Lua script",
         None: "make all writes of the call take effect in one atomic step",
     },
@@ -125,7 +164,7 @@ _IN_A_RACE: Mapping[Kind, _Texts] = {
         None: "decide with one atomic write which call acts, and call {effect} only in that one, after its commit"
     },
     Kind.LOST_EFFECT: {
-        POSTGRESQL: "lock a row that both calls use with {lock}, before the check that leads to {effect}",
+        POSTGRESQL: "lock a row that both calls use with {lock}, before the check that leads to {effect}{provisos}",
         None: "decide whether to call {effect} in the same transaction as the write, or from the result of that write",
     },
 }
@@ -136,8 +175,8 @@ _BY_ANOMALY: Mapping[tuple[Kind, Anomaly | None], _Texts] = {
     },
     (Kind.CHECK_THEN_ACT, Anomaly.PREDICATE_WRITE_SKEW): {
         POSTGRESQL: (
-            "lock a parent row with {lock} before the check; "
-            "if a value must be unique, add a constraint and handle its error"
+            "lock a parent row with {lock} before the check{provisos}; "
+            "if a value must be unique, add a constraint, and {catch_duplicate}"
         )
     },
     (Kind.CHECK_THEN_ACT, Anomaly.UNHANDLED_REFUSAL): {
@@ -168,18 +207,42 @@ def remedy_for(
     anomaly: Anomaly | None = None,
     trigger: Trigger = Trigger.NONE,
     effect: str = "the effect",
-    has_transaction: bool = False,
-    has_outer_join: bool = False,
-    is_number: bool = True,
+    circumstances: Circumstances = _UNKNOWN,
 ) -> str:
     """Return the most specific text. There is none for the kinds of whole workers and of contracts."""
     in_a_race = _IN_A_RACE if trigger is Trigger.CONCURRENCY else {}
     storage = POSTGRESQL if layer in _TERMS else layer
-    terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
-    lock = terms.lock_of_one_table if has_outer_join else terms.lock
-    terms = replace(terms, lock=lock if has_transaction else lock + terms.around_lock)
-    or_relative_update = f", or update it with {terms.relative_update}" if is_number else ""
     for texts in (_BY_ANOMALY.get((kind, anomaly), {}), in_a_race.get(kind, {}), _BY_KIND.get(kind, {})):
         if text := texts.get(layer) or texts.get(storage) or texts.get(None):
-            return text.format(effect=effect, or_relative_update=or_relative_update, **asdict(terms))
+            return in_terms_of(layer, text, circumstances, effect=effect)
     return ""
+
+
+def in_terms_of(layer: DataLayer | None, text: str, circumstances: Circumstances = _UNKNOWN, **fields: str) -> str:
+    """Fill in a text. ``{provisos}`` stands for what else must change along with a lock."""
+    terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
+    lock = terms.lock_of_one_table if circumstances.has_outer_join else terms.lock
+    if circumstances.is_loaded:
+        lock += terms.refresh
+    around = "" if circumstances.has_transaction else terms.around_lock
+    terms = replace(terms, lock=lock + around, reload=terms.reload + around)
+
+    order = ""
+    if circumstances.has_several_rows:
+        order = "; lock the rows in the order of their keys, to avoid a deadlock"
+    elif circumstances.new_lock_order:
+        order = f"; lock {' before '.join(circumstances.new_lock_order)} everywhere, to avoid a deadlock"
+    and_defer = ""
+    if effects := [f"`{name}`" for name in circumstances.enclosed_effects]:
+        and_defer += f"; call {listed(effects)} only {terms.deferral}"
+    if calls := [f"`{name}`" for name in circumstances.enclosed_calls]:
+        and_defer += f"; call {listed(calls)} with an idempotency key, or only {terms.deferral}"
+    alternative = f", or update it with {terms.relative_update} if no check depends on the value"
+    provisos = order + and_defer
+    return text.format(
+        provisos=provisos,
+        and_defer=and_defer,
+        or_relative_update=alternative if circumstances.allows_relative_update and not provisos else "",
+        **asdict(terms),
+        **fields,
+    )

@@ -1,16 +1,20 @@
 """Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
 
 import re
+from dataclasses import replace
 
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
-from fencepost.findings.remedies import remedy_for
+from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.data.recordings import OrmName
+from fencepost.web.execution.call_sites import name_of
 from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.control_flow import branches_between, is_definition
 from fencepost.web.explanation.places import ReadWindow, Step, is_held, is_lock
+from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import Failure, FailureCause
@@ -21,53 +25,65 @@ _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLAL
 _FIXED_BY_LOCK = (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT, Kind.RACE_CONDITION, Kind.LOST_EFFECT)
 _OUTER_JOIN = re.compile(r"\b(LEFT|RIGHT|FULL|OUTER)\s+JOIN\b", re.IGNORECASE)
 
-_RELEASED = "the lock is released before the write; keep the read and the write in one transaction"
-_TOO_LATE = "the lock is taken only after the read; take it first, or read again once you hold it"
+_GIVEN = (
+    "the instance that is passed to {function}() may be stale; "
+    "first load it again with {reload}, and use only those values{provisos}"
+)
+_COMMITS_BETWEEN = "; do not commit between the read and the write"
+_RELEASED = "the lock is released before the write; keep the read and the write in one transaction{and_defer}"
+_TOO_LATE = "the lock is taken only after the read; take it first, or read again with {lock}, and use only those values"
 _LOCKS_NOTHING = (
     "a lock holds only the rows that exist, so it does not keep out a new one; "
-    "add a unique constraint and handle its error, or lock the parent row instead"
+    "lock the parent row instead, or add a unique constraint, and {catch_duplicate}"
 )
 _STALE_DESPITE_LOCK = (
     "the lock that is held during the read does not keep the other request out; "
     "have both lock the same row, such as the one that is read, or make the write conditional on what was read"
 )
 _WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
-_TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
+_TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both{and_defer}"
 _IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
 _FOR_FAILURES = {
     FailureCause.DEADLOCK: "take the locks in the same order everywhere; sort the rows of one table by their key",
     FailureCause.ABORTED: "catch the error, and run the whole transaction again",
-    FailureCause.STALE_ROW: "lock the row when you first read it, or handle the case that it has changed or gone since",
+    FailureCause.STALE_ROW: "read the row with {lock} from the start, and handle the case that it has changed or gone",
 }
 
 
 def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow | None, orm: OrmName) -> str:
     harm = race.harm
-    has_transaction = False
+    layer = _LAYERS[orm]
+    circumstances = _circumstances(harm, window, orm) if window else Circumstances(allows_relative_update=False)
     if harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject)):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
-    if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL:
-        if advice := _advice_on_locks(window):
-            return advice
-        if kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
-            return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
-        has_transaction = _is_in_transaction(window.read, window.alone) and window.read.committed >= window.act.index
-    return remedy_for(
+    advice = remedy_for(
         kind,
-        _LAYERS[orm],
+        layer,
         anomaly=anomaly,
         trigger=Trigger.CONCURRENCY,
         effect=f"`{harm.subject}`",
-        has_transaction=has_transaction,
-        has_outer_join=bool(window and _OUTER_JOIN.search(window.read.request.text)),
-        is_number=any(change.is_numeric and change.table == harm.subject for change in harm.extra + harm.missing),
+        circumstances=circumstances,
     )
+    if window is None or kind not in _FIXED_BY_LOCK or anomaly is Anomaly.UNHANDLED_REFUSAL:
+        return advice
+
+    on_locks = _advice_on_locks(window)
+    if not on_locks and kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
+        return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
+    stack = window.read.request.stack
+    if stack and is_definition(stack[0]):  # the replay of a direct call loads the arguments there
+        advice = in_terms_of(layer, _GIVEN, circumstances, function=name_of(stack[0]))
+    elif on_locks:
+        return in_terms_of(layer, on_locks, replace(circumstances, is_loaded=True, has_transaction=True))
+    # SQLAlchemy begins a transaction by itself, so only a commit can release the lock too early.
+    commits_between = orm is OrmName.SQLALCHEMY and window.read.committed < window.act.index
+    return advice + _COMMITS_BETWEEN if commits_between and window.act.statement else advice
 
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
     if failure.cause is FailureCause.DUPLICATE_KEY:
         return remedy_for(Kind.CHECK_THEN_ACT, _LAYERS[orm], anomaly=Anomaly.UNHANDLED_REFUSAL)
-    return _FOR_FAILURES[failure.cause]
+    return in_terms_of(_LAYERS[orm], _FOR_FAILURES[failure.cause])
 
 
 def advice_for_early_start(orm: OrmName) -> str:
@@ -84,12 +100,70 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
         return _IDEMPOTENT
     if harm.symptom is Symptom.MAIL_TWICE:
         kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
-    advice = remedy_for(kind, _LAYERS[orm], trigger=Trigger.KILL, effect=f"`{harm.subject}`")
+    layer = _LAYERS[orm]
+    circumstances = _with_new_transaction(crash.once, orm)
+    advice = remedy_for(kind, layer, trigger=Trigger.KILL, effect=f"`{harm.subject}`", circumstances=circumstances)
     # SQLAlchemy has a transaction for each write, and the usual text for it already says to commit only once.
     has_transactions = steps and all(_is_in_transaction(step.statement, crash.once) for step in steps)
     if kind is Kind.PARTIAL_WRITE and orm is OrmName.DJANGO and has_transactions:
-        advice = _TWO_TRANSACTIONS
+        advice = in_terms_of(layer, _TWO_TRANSACTIONS, circumstances)
     return f"store a time with the flag, and let it expire; or {advice}" if harm.is_stuck else advice
+
+
+def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstances:
+    read, alone = window.read, window.alone
+    has_transaction = _is_in_transaction(read, alone) and read.committed >= window.act.index
+    earlier = [each for each in alone.statements if each.began < read.began and not each.effects.writes]
+    rows = {
+        (change.table, change.row) for change in alone.changes if change.row and change.table in read.effects.tables
+    }
+    has_several_rows = len(rows) > len({table for table, _ in rows})
+    return replace(
+        Circumstances(has_transaction=True) if has_transaction else _with_new_transaction(alone, orm),
+        has_outer_join=bool(_OUTER_JOIN.search(read.request.text)),
+        is_loaded=any(each.effects.tables & read.effects.tables for each in earlier),
+        allows_relative_update=_is_plain_counter(harm, window),
+        has_several_rows=has_several_rows,
+        new_lock_order=_new_lock_order(window),
+    )
+
+
+def _is_plain_counter(harm: Harm, window: ReadWindow) -> bool:
+    """Return whether a number is wrong on which neither the query nor a later branch seems to depend.
+
+    A relative update would let two requests get past such a check. In doubt the answer is no, as a lock always works.
+    """
+    columns = {each.column for each in harm.extra + harm.missing if each.is_numeric and each.table == harm.subject}
+    request = window.read.request
+    in_condition = re.findall(r"\w+", request.text.partition("WHERE")[2])
+    return bool(columns) and columns.isdisjoint(in_condition) and not branches_between(request.stack, window.act.stack)
+
+
+def _new_lock_order(window: ReadWindow) -> tuple[str, ...]:
+    """Return the table of the read and another one, if the request updates the other one in between."""
+    later = [each for each in window.alone.statements if each.began > window.read.began]
+    updated = [name for each in later for name in sorted(region.name for region in each.effects.updates)]
+    own = next((table for table in updated if table in window.read.effects.tables), None)
+    return (own, updated[0]) if own and own != updated[0] else ()
+
+
+def _with_new_transaction(run: RequestRun, orm: OrmName) -> Circumstances:
+    """Return the effects that one transaction around the writes would bring before its commit.
+
+    In Django, that transaction usually lasts to the end of the function.
+    """
+    commits = [each.committed for each in run.statements if each.has_committed_writes]
+    kinds = {}
+    for index, action in enumerate(run.execution.actions):
+        effect = action.response.details if action.response else None
+        follows_commit = any(commit < index for commit in commits)
+        is_enclosed = orm is OrmName.DJANGO or any(index < commit for commit in commits)
+        if isinstance(effect, Effect) and not effect.call.idempotency_key and follows_commit and is_enclosed:
+            kinds[effect.call.name] = effect.kind
+    return Circumstances(
+        enclosed_effects=[name for name, kind in kinds.items() if kind in (EffectKind.MAIL, EffectKind.TASK)],
+        enclosed_calls=[name for name, kind in kinds.items() if kind is EffectKind.CALL],
+    )
 
 
 def _advice_on_locks(window: ReadWindow) -> str:
