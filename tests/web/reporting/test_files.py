@@ -40,7 +40,9 @@ def test_the_json_report_has_each_finding_with_its_key():
     first = document["findings"][0]
     assert first["key"] == {"place": "shop/views.py::buy", "subject": "product", "hazard": "race"}
     assert first["location"] == {"file": "shop/views.py", "line": 17, "function": "buy"}
-    assert Path(first["regression_test"]).read_text().endswith("\nassert 1 < 2\n")
+    code = Path(first["regression_test"]).read_text()
+    assert "\nassert 1 < 2\n" in code
+    assert code.endswith("fencepost_replay.examine()\n")
     assert [entry["key"]["hazard"] for entry in document["stale"]] == ["crash"]
 
 

@@ -2,29 +2,33 @@
 
 import contextlib
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.findings import styles
-from fencepost.findings.layout import diagnostic_lines, help_remark
+from fencepost.findings.layout import Remark, diagnostic_lines, help_remark
 from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
-from fencepost.web.data.findings import Scenario
-from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable
 from fencepost.web.data.recordings import WITH_ERRORS, without_operation
+from fencepost.web.data.results import Results
 from fencepost.web.execution.actors import ActorPart, Relay, SharedState
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import obstacle_of, usual_testbed
 from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.explanation.diagnostics import explain_early_start
+from fencepost.web.explanation.regression_tests.known import name_of_error, speaks_against_fix
+from fencepost.web.explanation.regression_tests.layout import quoted
 from fencepost.web.explanation.regression_tests.probes import count_effects, value_of
-from fencepost.web.recording.candidates import Candidate
+from fencepost.web.recording.candidates import Candidate, Follower
 from fencepost.web.regression.actors import Dispatcher, Query, Recorded, RequestActor, Result, inconclusive
 from fencepost.web.regression.originals import OriginalRun
+from fencepost.web.regression.reexamination import reexamine
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.scenarios.early_starts import early_tasks, start_early
 from fencepost.web.scenarios.pairs.staging import staged
@@ -37,19 +41,24 @@ class ReplayFixture:
     Call ``request``, ``two_users`` or ``pair`` first. Then ``fencepost.race`` and the queries work on the copy.
     """
 
-    def __init__(self, originals: Sequence[OriginalRun], workspace: Workspace) -> None:
+    def __init__(
+        self, originals: Sequence[OriginalRun], workspace: Workspace, unaccepted: Callable[[Results], list[Finding]]
+    ) -> None:
         self.dispatcher = Dispatcher()
         self._original = originals[0]
         self._originals = {original.test: original for original in originals}
         self._workspace = workspace
+        self._unaccepted = unaccepted
         self._replayers: dict[Checkpoint, Replayer] = {}
         self._prepared: tuple[Copy, Testbed] | None = None
         self._usual_effects: set[str] = set()
         self._actor_type = RequestActor
         self._resources = contextlib.ExitStack()
+        self._testbed_context = contextlib.ExitStack()
 
     def close(self) -> None:
-        self._resources.close()
+        with self._resources:
+            self._testbed_context.close()
 
     def request(
         self, endpoint: str, *, status: int | None = None, ordinal: int = 1, scarce: str | None = None
@@ -106,7 +115,7 @@ class ReplayFixture:
             copy = self._copy_for(first.part)
             self._workspace.prepare(second.part.replayer, copy)
             declarations = self._workspace.options.declarations
-            pair = self._resources.enter_context(staged(copy, [first.part, second.part], declarations))
+            pair = self._testbed_context.enter_context(staged(copy, [first.part, second.part], declarations))
         except NotExamined as obstacle:
             raise Inconclusive(f"the two requests cannot be staged: {obstacle}") from None
         self._hand_to_race(copy, pair.testbed)
@@ -126,6 +135,32 @@ class ReplayFixture:
             if race is not None and race.harm.is_error:
                 diagnostic = explain_early_start(race, early, recording).diagnostic
                 raise AssertionError(styles.plain(diagnostic_lines(diagnostic, remarks=[help_remark(diagnostic)])))
+
+    def examine(self, *, known: Collection[str] = ()) -> None:
+        """Take the requests of this test through the scenarios of ``pytest --fencepost``, and fail on a new error.
+
+        An unhandled exception counts as an error, and so does a deadlock with another request of the original test.
+        An accepted finding does not. Call this last, since it replaces the rows of the copy.
+
+        Args:
+            known: The errors to tolerate: ``race on X``, ``crash on X``, ``exception on X`` or
+                ``exception on X in a pair``, where X is a table or an effect.
+        """
+        __tracebackhide__ = True
+        results = self._reexamine()
+        for finding in self._unaccepted(results):
+            if speaks_against_fix(finding) and name_of_error(finding) not in known:
+                diagnostic = replace(finding.diagnostic, timeline=finding.short_timeline)
+                hint = f"if this error is not new, add {quoted(name_of_error(finding))} to examine(known=[...])"
+                remarks = [Remark("note", note) for note in (*diagnostic.notes, hint)]
+                remarks.append(help_remark(diagnostic))
+                raise AssertionError(styles.plain(diagnostic_lines(diagnostic, remarks=remarks)))
+        for endpoint, result in results.endpoints.items():
+            for obstacle in result.obstacles:
+                if isinstance(obstacle, Aborted | InternalFailure):
+                    raise inconclusive(endpoint, obstacle)
+                if not isinstance(obstacle, Unsuitable):
+                    warnings.warn(f"{endpoint} {obstacle}", RaceWarning, stacklevel=2)
 
     def query(self, sql: str) -> Query:
         """Return a query of the copy. Its value is a list of rows, unless there is just one row or one column."""
@@ -158,6 +193,25 @@ class ReplayFixture:
             warnings.warn(f"no request has the effect {name!r} when it runs by itself", RaceWarning, stacklevel=2)
         return count_effects(name, [result.effects for result in results])
 
+    def _reexamine(self) -> Results:
+        self._require_testbed()
+        self._testbed_context.close()
+        self._prepared = None
+        requests = {}
+        others = []
+        for original in self._originals.values():
+            for candidate in original.candidates:
+                if replayer := self._replayers.get(candidate.checkpoint):
+                    requests[replayer] = [self._new_replayer(follower) for follower in candidate.followers]
+                elif self._workspace.options.endpoints.admits(candidate.recording.endpoint):
+                    others.append(self._new_replayer(candidate))
+        return reexamine(self._workspace, requests, others)
+
+    def _new_replayer(self, request: Candidate | Follower) -> Replayer:
+        replayer = Replayer(request.recording, request.checkpoint.branch())
+        self._resources.callback(replayer.close)
+        return replayer
+
     def _candidate(self, endpoint: str, status: int | None, ordinal: int) -> Candidate:
         code = None if status is None else str(status)
         for candidate in self._original.candidates:
@@ -174,8 +228,7 @@ class ReplayFixture:
     def _part_of(self, candidate: Candidate) -> ActorPart:
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
-            self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.branch())
-            self._resources.callback(self._replayers[checkpoint].close)
+            self._replayers[checkpoint] = self._new_replayer(candidate)
         return ActorPart(self._replayers[checkpoint])
 
     def _copy_for(self, part: ActorPart) -> Copy:
@@ -185,7 +238,9 @@ class ReplayFixture:
 
     def _begin(self, part: ActorPart) -> RequestActor:
         copy = self._copy_for(part)
-        testbed, once = self._resources.enter_context(usual_testbed(copy, part, self._workspace.options.declarations))
+        testbed, once = self._testbed_context.enter_context(
+            usual_testbed(copy, part, self._workspace.options.declarations)
+        )
         self._hand_to_race(copy, testbed)
         return self._request(part, once)
 
@@ -203,7 +258,7 @@ class ReplayFixture:
         copy = self._copy_for(part)
         with usual_testbed(copy, part, self._workspace.options.declarations) as (_, once):
             pass
-        prepared = self._resources.enter_context(contention_again(copy, part, once, scenario, scarce))
+        prepared = self._testbed_context.enter_context(contention_again(copy, part, once, scenario, scarce))
         self._hand_to_race(copy, prepared.testbed)
         return [self._request(each, alone) for each, alone in zip(prepared.parts, prepared.alone, strict=True)]
 
@@ -214,7 +269,7 @@ class ReplayFixture:
         return request
 
     def _hand_to_race(self, copy: Copy, testbed: Testbed) -> None:
-        self._resources.enter_context(using(_TestbedDatabase(testbed)))
+        self._testbed_context.enter_context(using(_TestbedDatabase(testbed)))
         self._prepared = copy, testbed
 
     def _require_testbed(self) -> tuple[Copy, Testbed]:

@@ -1,4 +1,4 @@
-"""Names the files of the regression tests, and decides which of the earlier ones stay."""
+"""Completes and names the files of the regression tests, and decides which of the earlier ones stay."""
 
 import json
 from collections.abc import Collection, Iterable
@@ -10,6 +10,10 @@ from fencepost.base.text import printable_lines
 from fencepost.findings.accepted import Key, Sighting
 from fencepost.findings.reproducer_files import ReproducerFile, free_path, read_origins
 from fencepost.web.data.findings import Finding
+from fencepost.web.data.results import Results
+from fencepost.web.data.rules import Rule
+from fencepost.web.explanation.regression_tests.known import known_errors
+from fencepost.web.explanation.regression_tests.source import examination_lines
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.reach import Reach
 
@@ -65,5 +69,23 @@ def regression_files(
         stem = f"{PREFIX}{name[:MAX_NAME_LENGTH]}_{finding.symptom}".lower()
         path = free_path(directory, stem, files.values(), kept)
         origin = _Origin.of(finding, reach)
-        files[origin.key] = ReproducerFile(path, printable_lines([finding.regression_test.rstrip()]), origin.render())
+        code = [finding.regression_test.rstrip()]
+        if all(_has_all_findings(reach.results, endpoint) for endpoint in finding.endpoints):
+            code += examination_lines(known_errors(_other_findings(finding, reach)))
+        files[origin.key] = ReproducerFile(path, printable_lines(code), origin.render())
     return files
+
+
+def _has_all_findings(results: Results, name: str) -> bool:
+    """Return whether the results have all that an examination of an endpoint finds. If not, nothing counts as new."""
+    endpoint = results.endpoints.get(name)
+    if endpoint is None or not endpoint.examined_requests or endpoint.dismissals[Rule.SAFE_CALLER]:
+        return False
+    return results.is_complete or not endpoint.obstacles
+
+
+def _other_findings(finding: Finding, reach: Reach) -> list[Finding]:
+    """Return the findings at the same endpoints, except the errors that share the regression test of this one."""
+    root = reach.scope.root
+    nearby = [each for each in reach.results.findings if set(each.endpoints) & set(finding.endpoints)]
+    return [each for each in nearby if not each.is_harmful or key_of(each, root) != key_of(finding, root)]

@@ -2,30 +2,36 @@
 
 import keyword
 import re
+import textwrap
 from collections.abc import Mapping, Sequence
 
-from fencepost.findings.formatting import docstring_lines, formatted
+from fencepost.findings.formatting import docstring_lines
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.production_settings import is_secret
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.units import UnitKind
+from fencepost.web.explanation.regression_tests.layout import INDENT, assertion_lines, expression_lines
 from fencepost.web.explanation.regression_tests.probes import Probe
 
 FIXTURE = "fencepost_replay"
-INDENT = "    "
+MAX_NAME_LENGTH = 24
+"""The longest name of a variable, so that two of them fit on a line that cannot be broken."""
 
 _RESERVED = frozenset(
     {
         "actual",
         "allowed",
         "check",
+        "complaint",
         "crash",
         "crashed",
         "error",
         "expected",
         "fencepost",
+        FIXTURE,
         "first",
+        "pytest",
         "retried",
         "retry",
         "second",
@@ -59,16 +65,46 @@ _USAGE = (
 
 
 class Source:
-    """Collects the statements of the test function."""
+    """Collects the statements of the test function. Each goes into the block that was begun last."""
 
     def __init__(self, finding: Finding, settings: Mapping[str, object]) -> None:
         self._finding = finding
         self._settings = settings
         self._names = set(_RESERVED)
         self._body: list[str] = []
+        self._depth = 1
+        self._imports = {"pytest"}
 
-    def add(self, *lines: str) -> None:
-        self._body += lines
+    def add(self, line: str) -> None:
+        """Add a line that needs no breaking."""
+        self._body.append(INDENT * self._depth + line)
+
+    def add_expression(self, code: str, *, before: str = "") -> None:
+        self._body += expression_lines(code, before=before, depth=self._depth)
+
+    def assign(self, target: str, code: str) -> None:
+        self.add_expression(code, before=f"{target} = ")
+
+    def add_assertion(self, condition: str, message: str) -> None:
+        self._body += assertion_lines(condition, message, self._depth)
+
+    def add_race(self, arguments: str) -> None:
+        self._imports.add("fencepost")
+        self.add_expression(f"fencepost.race({arguments})")
+
+    def begin_block(self, header: str) -> None:
+        self.add(f"{header}:")
+        self._depth += 1
+
+    def begin_check(self, parameters: str, condition: str = "") -> None:
+        self._body.append("")
+        self.begin_block(f"def check({parameters})")
+        if condition:
+            self.begin_block(f"if {condition}")
+
+    def end_check(self) -> None:
+        self._body.append("")
+        self._depth = 1
 
     def add_request(self, recording: RecordedUnit, scarce: str | None = None) -> str:
         """Return the name of its variable."""
@@ -91,25 +127,20 @@ class Source:
             test = [f"test={recording.test!r}"] if recording.test != self._finding.test else []
             lookups.append(f"{FIXTURE}.recorded({', '.join(_arguments_for(recording) + test)})")
         self.add("# The rows of one request stand for those of the other.")
-        self.add(f"{', '.join(names)} = {FIXTURE}.pair({', '.join(lookups)})")
+        self.assign(", ".join(names), f"{FIXTURE}.pair({', '.join(lookups)})")
         return names
 
     def add_probe(self, probe: Probe) -> str:
         """Return the name of its variable."""
         name = self._new_name(probe.name)
-        self.add(f"{name} = {FIXTURE}.{'has_changed' if probe.is_volatile else 'query'}({probe.sql!r})")
+        self.assign(name, f"{FIXTURE}.{'has_changed' if probe.is_volatile else 'query'}({probe.sql!r})")
         return name
 
     def add_invariant(self, invariant: str) -> str:
         """Return the name of the variable that tells how it fails."""
         name = self._new_name("violation")
-        self.add(f"{name} = {FIXTURE}.violation({invariant!r})")
+        self.assign(name, f"{FIXTURE}.violation({invariant!r})")
         return name
-
-    def add_check(self, parameters: str, statements: Sequence[str], condition: str = "") -> None:
-        if condition:
-            statements = [f"if {condition}:", *_indented(statements)]
-        self.add("", f"def check({parameters}):", *_indented(statements), "")
 
     def text(self) -> str:
         finding = self._finding
@@ -127,31 +158,38 @@ class Source:
             *docstring_lines(_USAGE),
             '"""',
             "",
-            "import pytest",
+            *(f"import {module}" for module in sorted(self._imports)),
             "",
-            "import fencepost" if any("fencepost." in line for line in self._body) else "",
+            "",
             *(f"# The setting {name} may be secret, so it is taken from fencepost_settings." for name in secrets),
-            f"@pytest.mark.{FIXTURE}({', '.join(marker)})",
-            f"def test_{_identifier('_'.join(words))}({FIXTURE}):",
-            *_indented(self._body),
+            *expression_lines(f"pytest.mark.{FIXTURE}({', '.join(marker)})", before="@", depth=0),
+            *expression_lines(f"test_{_identifier('_'.join(words))}({FIXTURE})", before="def ", after=":", depth=0),
+            *self._body,
         ]
-        return "\n".join(formatted(lines)) + "\n"
+        return "\n".join(lines) + "\n"
 
     def _add_lookup(self, target: str, method: str, recording: RecordedUnit, scarce: str | None) -> None:
         arguments = _arguments_for(recording)
         if scarce:
             self.add("# What is scarce is set up so that there is enough for only one request.")
             arguments.append(f"scarce={scarce!r}")
-        self.add(f"{target} = {FIXTURE}.{method}({', '.join(arguments)})")
+        self.assign(target, f"{FIXTURE}.{method}({', '.join(arguments)})")
 
     def _new_name(self, wanted: str) -> str:
-        name = _identifier(wanted)
-        if not name.isidentifier() or keyword.iskeyword(name):
-            name = f"value_{name}"
+        name = _shortened(_identifier(wanted))
+        if not name.isidentifier() or keyword.iskeyword(name) or len(name) == 1:  # linters object to `l`
+            name = _shortened(f"value_{name}")
         while name in self._names:
             name = f"other_{name}"
         self._names.add(name)
         return name
+
+
+def examination_lines(known: Sequence[str]) -> list[str]:
+    """Return the end of a test. It is added last, when the other errors of its endpoints are known."""
+    arguments = f"known={list(known)!r}" if known else ""
+    comment = f"{INDENT}# The fix must not cause another error, such as a deadlock."
+    return ["", comment, *expression_lines(f"{FIXTURE}.examine({arguments})")]
 
 
 def _arguments_for(recording: RecordedUnit) -> list[str]:
@@ -174,5 +212,6 @@ def _identifier(text: str) -> str:
     return re.sub(r"[^a-z0-9]+", "_", text.lower()).strip("_")
 
 
-def _indented(lines: Sequence[str]) -> list[str]:
-    return [INDENT + line if line else line for line in lines]
+def _shortened(name: str) -> str:
+    lines = textwrap.wrap(name.replace("_", " "), MAX_NAME_LENGTH)
+    return _identifier(lines[0]) if lines else ""

@@ -13,8 +13,9 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import Testbed
+from fencepost.web.explanation.regression_tests.layout import quoted
 from fencepost.web.explanation.regression_tests.probes import RunPlan, count_effects, find_probe, has_committed_all
-from fencepost.web.explanation.regression_tests.source import FIXTURE, INDENT, Source
+from fencepost.web.explanation.regression_tests.source import FIXTURE, Source
 from fencepost.web.scenarios.crashes import HarmfulCrash, correct_after_crash
 from fencepost.web.scenarios.early_starts import EarlyTask
 from fencepost.web.scenarios.races import HarmfulRace
@@ -66,7 +67,7 @@ class RegressionTestWriter:
     def for_early_start(self, finding: Finding, race: HarmfulRace, task: EarlyTask) -> Finding:
         def write(source: Source) -> None:
             name = source.add_request(race.baseline.recording)
-            source.add(f"{FIXTURE}.check_early_start({name}, {task.queued.name!r})")
+            source.add_expression(f"{FIXTURE}.check_early_start({name}, {task.queued.name!r})")
 
         return self._attach(finding, race.run.testbed, write)
 
@@ -91,15 +92,20 @@ class RegressionTestWriter:
         schedule = tuple(actor for actor in race.run.execution.schedule if actor < len(names))
         if race.harm.invariant:
             violation = source.add_invariant(race.harm.invariant)
-            source.add_check("", [f"complaint = {violation}()", "assert complaint is None, complaint"])
+            source.begin_check("")
+            source.assign("complaint", f"{violation}()")
+            source.add_assertion("complaint is None", "complaint")
         elif race.harm.is_exception:
-            source.add_check("first, second", ["error = first.error or second.error", "assert not error, error"])
+            source.begin_check("first, second")
+            source.assign("error", "first.error or second.error")
+            source.add_assertion("not error", "error")
         elif race.harm.effect is not None:
             _check_effects_of_race(source, race)
         else:
             self._check_rows_of_race(source, race, RunPlan(participants.parts, schedule), names)
+        source.end_check()
         arguments = f"check=check, schedule={format_schedule(schedule)!r}, budget={BUDGET}"
-        source.add(f"fencepost.race({', '.join(names)}, {arguments})")
+        source.add_race(f"{', '.join(names)}, {arguments}")
 
     def _check_rows_of_race(self, source: Source, race: HarmfulRace, harmful: RunPlan, names: Sequence[str]) -> None:
         accepted = sum(race.baseline.accepted(race.run))
@@ -109,10 +115,11 @@ class RegressionTestWriter:
         correct = [RunPlan([harmful.parts[actor] for actor in order]) for order in orders]
         if probe := find_probe(self._copy, race.harm, race.run, harmful, correct):
             query = source.add_probe(probe)
-            statements = _expect(source, query, [[names[actor] for actor in order] for order in orders])
-            source.add_check("first, second", statements, _CONDITIONS[accepted])
+            serial = [[names[actor] for actor in order] for order in orders]
+            _check_query(source, query, serial, "first, second", _CONDITIONS[accepted])
         elif accepted == len(names) and race.baseline.refuses_second:
-            source.add_check("first, second", [f"assert not ({_CONDITIONS[accepted]}), 'accepted twice'"])
+            source.begin_check("first, second")
+            source.add_assertion(f"not ({_CONDITIONS[accepted]})", quoted("accepted twice"))
         else:
             raise NoInvariant
 
@@ -121,28 +128,31 @@ class RegressionTestWriter:
         name = retry_name = source.add_request(crashing.replayer.recording)
         if retry.delay_s:
             retry_name = "retry"
-            source.add(f"retry = {name}.later(seconds={retry.delay_s:g})")
+            source.assign("retry", f"{name}.later(seconds={retry.delay_s:g})")
         if crash.harm.invariant:
             violation = source.add_invariant(crash.harm.invariant)
-            assertions = [f"assert {violation}.after({parts}) is None" for parts in ("crash", f"crash, {retry_name}")]
-            source.add(f"for crash in {name}.crashes():", *(INDENT + each for each in assertions))
+            source.begin_block(f"for crash in {name}.crashes()")
+            source.add(f"assert {violation}.after(crash) is None")
+            source.add(f"assert {violation}.after(crash, {retry_name}) is None")
             return
         if crash.harm.effect is not None:
             _check_effects_of_crash(source, crash)
         else:
             self._check_rows_of_crash(source, crash, name)
-        race = f"fencepost.race(crash, retry={retry_name}, check=check)"
-        source.add(f"for crash in {name}.crashes():", INDENT + race)
+        source.end_check()
+        source.begin_block(f"for crash in {name}.crashes()")
+        source.add_race(f"crash, retry={retry_name}, check=check")
 
     def _check_rows_of_crash(self, source: Source, crash: HarmfulCrash, name: str) -> None:
         part = ActorPart(crash.parts[0].replayer)
         correct = [RunPlan(parts) for parts in correct_after_crash(part)]
         if probe := find_probe(self._copy, crash.harm, crash.run, RunPlan(crash.parts), correct):
             query = source.add_probe(probe)
-            source.add_check("crashed, retried", _expect(source, query, [[name] * len(plan.parts) for plan in correct]))
+            _check_query(source, query, [[name] * len(plan.parts) for plan in correct], "crashed, retried")
         elif crash.run.outlines[1] not in crash.twice.outlines:
             usual = list(dict.fromkeys(crash.twice.outlines))
-            source.add_check("crashed, retried", [f"assert retried.response in {usual!r}"])
+            source.begin_check("crashed, retried")
+            source.add_expression(repr(usual), before="assert retried.response in ")
         else:
             raise NoInvariant
 
@@ -173,16 +183,20 @@ def _correct_orders(race: HarmfulRace, accepted: int) -> list[Order]:
     return both
 
 
-def _expect(source: Source, query: str, orders: Sequence[Sequence[str]]) -> list[str]:
-    """Add a variable with the correct values of a query, and return the statements that compare with it."""
+def _check_query(
+    source: Source, query: str, orders: Sequence[Sequence[str]], parameters: str, condition: str = ""
+) -> None:
+    """Add a variable with the correct values of a query, and a check that compares with it."""
     values = [f"{query}.after({', '.join(order)})" for order in orders]
     if len(values) == 1:
-        source.add(f"expected = {values[0]}")
-        assertion = f"assert actual == expected, f'{query} is {{actual}}, not {{expected}}'"
+        source.assign("expected", values[0])
+        comparison, wanted = "actual == expected", "{expected}"
     else:
-        source.add(f"allowed = [{', '.join(values)}]")
-        assertion = f"assert actual in allowed, f'{query} is {{actual}}, not in {{allowed}}'"
-    return [f"actual = {query}()", assertion]
+        source.assign("allowed", f"[{', '.join(values)}]")
+        comparison, wanted = "actual in allowed", "in {allowed}"
+    source.begin_check(parameters, condition)
+    source.assign("actual", f"{query}()")
+    source.add_assertion(comparison, f'f"{query} is {{actual}}, not {wanted}"')
 
 
 def _check_effects_of_race(source: Source, race: HarmfulRace) -> None:
@@ -191,9 +205,11 @@ def _check_effects_of_race(source: Source, race: HarmfulRace) -> None:
     serial = max(count_effects(name, run.effect_calls) for run in baseline.serial)
     alone = max(count_effects(name, run.effect_calls) for run in baseline.alone)
     if actual > serial:
-        source.add_check("first, second", _at_most(serial, name, "first, second"))
+        source.begin_check("first, second")
+        _assert_at_most(source, serial, name, "first, second")
     elif actual > alone and sum(baseline.accepted(race.run)) == 1:
-        source.add_check("first, second", _at_most(alone, name, "first, second"), _CONDITIONS[1])
+        source.begin_check("first, second", _CONDITIONS[1])
+        _assert_at_most(source, alone, name, "first, second")
     else:
         raise NoInvariant
 
@@ -201,8 +217,8 @@ def _check_effects_of_race(source: Source, race: HarmfulRace) -> None:
 def _check_effects_of_crash(source: Source, crash: HarmfulCrash) -> None:
     name = crash.harm.subject
     if crash.harm.symptom is Symptom.EFFECT_BEFORE_COMMIT:
-        statements = _at_most(0, name, "crashed", "before the commit")
-        source.add_check("crashed, retried", statements, "crashed.was_rolled_back")
+        source.begin_check("crashed, retried", "crashed.was_rolled_back")
+        _assert_at_most(source, 0, name, "crashed", "before the commit")
         return
     limit = count_effects(name, crash.once.effect_calls)
     if count_effects(name, crash.run.effect_calls) <= limit:
@@ -212,10 +228,10 @@ def _check_effects_of_crash(source: Source, crash: HarmfulCrash) -> None:
     is_automatic = crashing.replayer.recording.delivery.retry.is_automatic
     applies_to_all = is_automatic or has_committed_all(crash.once, crashing.crashes_after or 0)
     condition = "" if applies_to_all else "not crashed.has_committed_all"
-    source.add_check("crashed, retried", _at_most(limit, name, "crashed, retried"), condition)
+    source.begin_check("crashed, retried", condition)
+    _assert_at_most(source, limit, name, "crashed, retried")
 
 
-def _at_most(limit: int, name: str, results: str, complaint: str = "too often") -> list[str]:
-    comparison = f"<= {limit}" if limit else "== 0"
-    message = f"`{name}` happens {complaint}"
-    return [f"count = {FIXTURE}.count_effects({name!r}, {results})", f"assert count {comparison}, {message!r}"]
+def _assert_at_most(source: Source, limit: int, name: str, results: str, complaint: str = "too often") -> None:
+    source.assign("count", f"{FIXTURE}.count_effects({name!r}, {results})")
+    source.add_assertion(f"count <= {limit}" if limit else "count == 0", quoted(f"`{name}` happens {complaint}"))
