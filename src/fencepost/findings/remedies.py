@@ -175,7 +175,7 @@ _BY_ANOMALY: Mapping[tuple[Kind, Anomaly | None], _Texts] = {
     },
     (Kind.CHECK_THEN_ACT, Anomaly.PREDICATE_WRITE_SKEW): {
         POSTGRESQL: (
-            "lock a parent row with {lock} before the check{provisos}; "
+            "before the check, lock a parent row where it is first read, with {lock}{provisos}; "
             "if a value must be unique, add a constraint, and {catch_duplicate}"
         )
     },

@@ -54,7 +54,8 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     harm = race.harm
     layer = _LAYERS[orm]
     circumstances = _circumstances(harm, window, orm) if window else Circumstances(allows_relative_update=False)
-    if harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject)):
+    is_duplicate = harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject))
+    if is_duplicate or (window and anomaly is not Anomaly.UNHANDLED_REFUSAL and _inserts_what_it_missed(window)):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
     advice = remedy_for(
         kind,
@@ -126,6 +127,12 @@ def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstance
         has_several_rows=has_several_rows,
         new_lock_order=_new_lock_order(window),
     )
+
+
+def _inserts_what_it_missed(window: ReadWindow) -> bool:
+    """Return whether the check depends on the absence of a row, which cannot be locked."""
+    write = window.act.statement
+    return bool(write and write.effects.inserts and write.effects.written_tables & window.read.effects.tables)
 
 
 def _is_plain_counter(harm: Harm, window: ReadWindow) -> bool:
