@@ -80,6 +80,7 @@ def add_options(add: Callable[..., object]) -> None:
         help="wait at most this long for the examination, and report what is left (default: no limit)",
     )
     add("--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)")
+    add("--fencepost-try-fixes", action="store_true", help="try the usual fixes for each error, without editing a file")
     add("--fencepost-strict", action="store_true", help="fail for notes, too")
     add(
         "--fencepost-accept",

@@ -6,7 +6,8 @@ from enum import Enum, auto
 
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location
 from fencepost.findings.kinds import Symptom
-from fencepost.schedules.executions import Schedule
+from fencepost.schedules.executions import Refusal, Schedule
+from fencepost.web.data.edits import Remedy
 from fencepost.web.data.rules import Evidence, Rank, Rule
 
 
@@ -67,6 +68,15 @@ class Finding:
     """How the rows of the test were changed to make the requests compete: ``two users with t.stock set to 1``."""
     regression_test: str = ""
     """The source of a module with a test that fails until this is fixed, if there is one."""
+    remedies: Sequence[Remedy] = ()
+    """What ``--fencepost-try-fixes`` is to try."""
+    refusal: Refusal | None = None
+    """Why the database has last refused a statement, if that flag is given and the symptom is an exception."""
+
+    @property
+    def has_consequence(self) -> bool:
+        """Whether it is an error, or would be one if nothing had lowered its rank."""
+        return self.is_harmful or self.evidence is not None
 
     @property
     def tests(self) -> list[str]:

@@ -8,6 +8,7 @@ from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.obstacles import Aborted, FailsAlone, InternalFailure, NotExamined, Unstaged, Unsuitable
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, Results, pair_of
+from fencepost.web.data.trials import Conduct, Trial
 from fencepost.web.data.units import Intent
 
 Features = frozenset[Hashable]
@@ -55,6 +56,7 @@ class Job:
     is_from_pool: bool = False
     memory_bytes: int = 0
     """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
+    trial: Trial | None = None
 
     @property
     def is_pair(self) -> bool:
@@ -152,6 +154,7 @@ class BacklogStatus:
     begun: int
     """How many of the jobs have had their first stage."""
     finished: int
+    is_trying_fixes: bool = False
 
 
 @dataclass(frozen=True)
@@ -193,6 +196,8 @@ class JobState:
     footprint: Footprint | None = None
     open_notes: Sequence[OpenNote] = ()
     """The notes for its ``Review``, once that is the only stage left."""
+    conduct: Conduct = field(default_factory=Conduct)
+    """It stays empty without ``--fencepost-try-fixes``."""
 
     def fail(self, job: Job, obstacle: NotExamined) -> None:
         """End the job, and record the obstacle unless the run can do without this job."""

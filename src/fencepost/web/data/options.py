@@ -124,6 +124,7 @@ class Options:
     functions: Sequence[str] = ()
     """The dotted paths of the functions that are units of work."""
     declarations: Declarations = field(default_factory=Declarations)
+    tries_fixes: bool = False
 
 
 def parse_effects(lines: Iterable[str]) -> dict[str, object]:

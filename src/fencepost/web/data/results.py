@@ -1,13 +1,16 @@
 """The findings of a run, and what it has and has not examined."""
 
 from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
 
+from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
 from fencepost.web.data.rules import Rule
+from fencepost.web.data.trials import Bug
 from fencepost.web.data.units import FunctionName
 
 
@@ -139,6 +142,51 @@ class Pairs:
         self.left_out |= other.left_out
 
 
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Fix:
+    """A remedy that has passed its trials."""
+
+    edits: Remedy
+    together_with: Remedy = ()
+    """The edits of earlier fixes that have taken part in those trials."""
+    explorations: Sequence[Exploration] = ()
+    exceptions: Sequence[str] = ()
+    """The headlines of the new exceptions, which the user must handle."""
+    notes: Sequence[str] = ()
+    """The headlines of the other new notes."""
+    left_out: Sequence[str] = ()
+    """The endpoints with a job that it affects, but that was not kept for trials."""
+
+    @property
+    def is_complete(self) -> bool:
+        return all(each.is_complete for each in self.explorations)
+
+
+@dataclass(frozen=True)
+class Rejection:
+    """A remedy that has failed a trial."""
+
+    edits: Remedy
+    reason: str
+    error: Finding | None = None
+    """What the trial has found, if that is the reason."""
+
+
+@dataclass(frozen=True)
+class Fixes:
+    """What ``--fencepost-try-fixes`` has found out. A bug that is in neither mapping has not had its turn."""
+
+    found: Mapping[Bug, Fix] = field(default_factory=dict)
+    rejected: Mapping[Bug, Sequence[Rejection]] = field(default_factory=dict)
+
+    @property
+    def edits(self) -> Remedy:
+        return tuple(dict.fromkeys(edit for fix in self.found.values() for edit in fix.edits))
+
+    def of(self, finding: Finding) -> Fix | None:
+        return self.found.get(Bug.of(finding)) if finding.is_harmful else None
+
+
 @dataclass
 class Results:
     """The findings and the coverage of one process, of one test, or of the whole run."""
@@ -160,6 +208,7 @@ class Results:
     """The endpoints that the user does not want examined. They are not among the others."""
     edits: Edits = field(default_factory=Edits)
     pairs: Pairs = field(default_factory=Pairs)
+    fixes: Fixes = field(default_factory=Fixes)
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """The invariants that fail for some request even without a race or a crash, each with an example."""
@@ -208,5 +257,6 @@ class Results:
         self.calls |= other.calls
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)
+        self.fixes = Fixes({**self.fixes.found, **other.fixes.found}, {**self.fixes.rejected, **other.fixes.rejected})
         self.checked_invariants |= other.checked_invariants
         self.excused_invariants = other.excused_invariants | self.excused_invariants

@@ -6,19 +6,23 @@ never ends within the context of a testbed.
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.participant import STALL_TIMEOUT_S
+from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
+from fencepost.web.data.trials import Conduct
 from fencepost.web.data.units import Retry
+from fencepost.web.examiner.conduct import note_conduct
 from fencepost.web.examiner.notes import HarmfulT, Note, is_open
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
@@ -37,8 +41,9 @@ from fencepost.web.explanation.diagnostics import (
     with_note_on_rows,
     with_notes_on_contention,
 )
+from fencepost.web.explanation.fixes import proposals
 from fencepost.web.explanation.regression_tests.writer import Participants, RegressionTestWriter
-from fencepost.web.scenarios.crashes import explore_crashes
+from fencepost.web.scenarios.crashes import HarmfulCrash, explore_crashes
 from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
 from fencepost.web.scenarios.followers import Followers
 from fencepost.web.scenarios.pairs.staging import staged
@@ -55,15 +60,18 @@ FIRST_SCHEDULES = 3
 class Examination:
     """The scenarios of one job. It adds to ``results`` as it goes, so that an obstacle loses no finding."""
 
-    def __init__(self, copy: Copy, options: Options, results: Results, followers: Followers) -> None:
+    def __init__(
+        self, copy: Copy, options: Options, results: Results, followers: Followers, *, is_trial: bool = False
+    ) -> None:
         self.footprint: Footprint | None = None
         """The footprint of the request, once its first stage has ended."""
         self.open_notes: dict[OpenNote, Note[Any]] = {}
+        self.conduct = Conduct()
         self._copy = copy
         self._options = options
         self._results = results
         self._followers = followers
-        self._tests = RegressionTestWriter(copy, options, results)
+        self._tests = None if is_trial else RegressionTestWriter(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
         """Take a request through all scenarios, and yield between the stages."""
@@ -76,6 +84,7 @@ class Examination:
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
             self.footprint = footprint_of(once)
+            self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
             if delivery.may_overlap:
                 race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
                 self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
@@ -104,7 +113,8 @@ class Examination:
         result.dismissals += worklist.dismissals
 
     def survey(self, replayer: Replayer) -> Footprint:
-        with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (_, once):
+        with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (testbed, once):
+            self._note_conduct(testbed, [ActorPart(replayer)], Scenario.DOUBLE_SUBMIT)
             return footprint_of(once)
 
     def examine_pair(self, first: Replayer, second: Replayer) -> None:
@@ -114,6 +124,7 @@ class Examination:
         if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:
             raise Unstaged(delivery.overlap_rule)
         with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as pair:
+            self._note_conduct(pair.testbed, pair.parts, Scenario.PAIR)
             race = self._race(pair.testbed, pair.parts, pair.alone, Scenario.PAIR)
             participants = Participants(pair.parts, pair.parts[pair.host].replayer, is_aligned=pair.is_aligned)
             examined = next(part for part in pair.parts if not part.replayer.recording.is_partner)
@@ -132,6 +143,18 @@ class Examination:
 
     def _result_of(self, part: ActorPart) -> EndpointResult:
         return self._results.endpoint(part.replayer.recording.endpoint)
+
+    def _note_conduct(self, testbed: Testbed, parts: Sequence[ActorPart], scenario: Scenario, name: str = "") -> None:
+        if self._options.tries_fixes:
+            note_conduct(self.conduct, (scenario, name), testbed, parts)
+
+    def _with_remedies(self, finding: Finding, run: RequestRun, remedies: Iterator[Remedy]) -> Finding:
+        """Add what trials need. The iterator does its work only if they do."""
+        if not (self._options.tries_fixes and finding.has_consequence):
+            return finding
+        refusals = (each.response.refusal for each in reversed(run.statements))
+        refusal = next(filter(None, refusals), None) if finding.is_exception else None
+        return replace(finding, remedies=list(dict.fromkeys(remedies)), refusal=refusal)
 
     def _note_shortcomings(self, part: ActorPart, once: RequestRun) -> None:
         testbed = once.testbed
@@ -178,6 +201,7 @@ class Examination:
         try:
             with prepared_contention(self._copy, part, contention) as prepared:
                 if worklist.admits(contention, prepared):
+                    self._note_conduct(prepared.testbed, prepared.parts, contention.scenario, contention.name)
                     races = self._explore(self._race(*prepared, contention.scenario), part)
                     participants = Participants(prepared.parts, part.replayer, contention)
                     self._report(worklist.record(contention, races), contention.scenario, participants)
@@ -211,11 +235,12 @@ class Examination:
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
         def explain(race: HarmfulRace) -> Finding:
             finding = explain_race(race, scenario, participants.parts)
+            finding = self._with_remedies(finding, race.run, proposals.for_race(finding, race))
             if participants.contention:
                 finding = with_notes_on_contention(finding, participants.contention)
             if participants.is_aligned:
                 finding = with_note_on_rows(finding, participants.parts, participants.origin)
-            return self._tests.for_race(finding, race, participants)
+            return self._tests.for_race(finding, race, participants) if self._tests else finding
 
         self._add_findings(races, explain)
 
@@ -237,7 +262,13 @@ class Examination:
             return
         found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total, self._followers)
         self._add_exploration(testbed, part, exploration)
-        self._add_findings(found, lambda crash: self._tests.for_crash(explain_crash(crash, recording), crash))
+
+        def explain(crash: HarmfulCrash) -> Finding:
+            finding = explain_crash(crash, recording)
+            finding = self._with_remedies(finding, crash.run, proposals.for_crash(finding, crash))
+            return self._tests.for_crash(finding, crash) if self._tests else finding
+
+        self._add_findings(found, explain)
 
     def _start_early(self, part: ActorPart, once: RequestRun, task: EarlyTask) -> None:
         testbed = once.testbed
@@ -254,7 +285,10 @@ class Examination:
         self._add_exploration(testbed, part, exploration)
         if start.race is not None:
             finding = explain_early_start(start.race, task, part.replayer.recording)
-            self._results.findings.append(self._tests.for_early_start(finding, start.race, task))
+            finding = self._with_remedies(finding, start.race.run, proposals.for_early_start(finding, part, once, task))
+            if self._tests:
+                finding = self._tests.for_early_start(finding, start.race, task)
+            self._results.findings.append(finding)
 
 
 def as_obstacle(error: Exception) -> NotExamined:

@@ -66,8 +66,9 @@ class Examiner:
             resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
             for replayer in replayers:
                 resources.callback(replayer.close)
+            workspace = Workspace(copies, scratch, self.options, job.trial.edits if job.trial else ())
             try:
-                yield from self._stages(job, replayers, Workspace(copies, scratch, self.options), state)
+                yield from self._stages(job, replayers, workspace, state)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
                 state.fail(job, as_obstacle(error))
         state.is_finished = True
@@ -80,7 +81,8 @@ class Examiner:
         for replayer in (first, *others):
             workspace.prepare(replayer, copy)
         followers = Followers(replayers[len(job.requests) :], lambda replayer: workspace.prepare(replayer, copy))
-        examination = Examination(copy, self.options, state.results, followers)
+        examination = Examination(copy, self.options, state.results, followers, is_trial=job.trial is not None)
+        state.conduct = examination.conduct
         if others:
             examination.examine_pair(first, *others)
             state.is_examined = True
@@ -90,9 +92,11 @@ class Examiner:
             for _ in examination.examine(first):
                 state.is_examined = True
                 state.footprint = examination.footprint
+                if job.trial and job.trial.objections(state.results.findings):
+                    return
                 yield self._for_report(state, job)
                 workspace.copy_for(first)  # another job may have chosen another isolation level
-        if not examination.open_notes:
+        if job.trial or not examination.open_notes:
             return
 
         for follower in followers.replayers:  # the job may now wait for as long as the tests run

@@ -11,9 +11,10 @@ from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
+from fencepost.web.adapters.orms.variables import Variables
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.translation import Translation
-from fencepost.web.data.units import Ending, Message, Outcome, Retry
+from fencepost.web.data.units import Ending, FunctionName, Message, Outcome, Retry
 from fencepost.web.execution.redis import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.execution.replayer import Replayer, receive
 from fencepost.web.replay.invariants import Violations
@@ -70,6 +71,8 @@ class ActorPart:
     """Whether it calls the user's invariants in place of the request."""
     task: QueuedTask | None = None
     """A task that the request has enqueued, which this actor runs in place of the request."""
+    watched: FunctionName | None = None
+    """A function whose variables it reports."""
 
 
 @dataclass(frozen=True)
@@ -86,6 +89,7 @@ class ActorResult:
     violations: Violations = field(default_factory=dict, compare=False, repr=False)
     """The broken invariants, if this actor has checked them."""
     mocked_locks: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
+    variables: Variables = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def has_failed(self) -> bool:
@@ -130,6 +134,7 @@ class Relay:
         self._has_injected_error = False
         self._mocked_locks: set[str] = set()
         self._violations: Violations = {}
+        self._variables: Variables = {}
         self._undelivered: Sequence[Message] = ()
         self._previous: object = None
         self._ended_before = shared.ended
@@ -150,6 +155,7 @@ class Relay:
             response=response,
             violations=self._violations,
             mocked_locks=frozenset(self._mocked_locks),
+            variables=self._variables,
         )
 
     def _begin(self) -> None:
@@ -161,7 +167,9 @@ class Relay:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         task = self._take_task()
-        replay = part.replayer.replay(elapsed_s, part.translation, checks_invariants=part.checks_invariants, task=task)
+        replay = part.replayer.replay(
+            elapsed_s, part.translation, checks_invariants=part.checks_invariants, task=task, watched=part.watched
+        )
         with replay as channel:
             while True:
                 message = receive(channel)
@@ -172,6 +180,7 @@ class Relay:
                     if message.file_failure is not None:
                         self._require_own_fault(message.file_failure)
                     self._violations = message.violations
+                    self._variables = message.variables
                     is_unacknowledged = self._retry is Retry.AFTER_KILL and self._has_reached_crash_point
                     return None if is_unacknowledged else message.outcome
                 if isinstance(message, Crash):

@@ -11,12 +11,14 @@ from fencepost.storage.redis.own_server import is_server_installed
 from fencepost.storage.sql.effects import Isolation
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.data.channel import Channel
+from fencepost.web.data.edits import Remedy, UniqueConstraint
 from fencepost.web.data.obstacles import Aborted, Blocked, NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ISOLATION_LEVEL
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.schemas import OrmSchema
 from fencepost.web.data.translation import Translation
+from fencepost.web.data.units import FunctionName
 from fencepost.web.execution.database.copies import Copies, Copy
 from fencepost.web.replay.files.overlay import execution_directory
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
@@ -82,11 +84,17 @@ class Replayer:
         remove_tree(Path(execution_directory(self._setup.scratch)))
 
     def replay(
-        self, elapsed_s: float, translation: Translation, *, checks_invariants: bool = False, task: bytes | None = None
+        self,
+        elapsed_s: float,
+        translation: Translation,
+        *,
+        checks_invariants: bool = False,
+        task: bytes | None = None,
+        watched: FunctionName | None = None,
     ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants, task))
+        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants, task, watched))
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables
@@ -145,11 +153,15 @@ class Workspace:
     scratch: str
     """The only directory that replays may write."""
     options: Options
+    edits: Remedy = ()
 
     def copy_for(self, replayer: Replayer) -> Copy:
         """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
         snapshot = replayer.recording.snapshot
-        copy = self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)))
+        constraints = [edit for edit in self.edits if isinstance(edit, UniqueConstraint)]
+        copy = self.copies.copy_for(
+            snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)), constraints
+        )
         is_overridden = ISOLATION_LEVEL in self.options.settings  # the ORM asks for that level by itself
         copy.set_default_isolation(Isolation.READ_COMMITTED if is_overridden else snapshot.isolation)
         return copy
@@ -160,4 +172,6 @@ class Workspace:
     def _setup(self, replayer: Replayer, address: Address) -> ReplaySetup:
         options = self.options
         orm = replayer.recording.orm
-        return ReplaySetup(orm, address, options.settings, self.scratch, options.effects, is_server_installed())
+        return ReplaySetup(
+            orm, address, options.settings, self.scratch, options.effects, is_server_installed(), self.edits
+        )

@@ -38,6 +38,7 @@ def options_of(config: pytest.Config) -> Options:
         settings=settings,
         effects=parse_effects(config.getini("fencepost_effects")),
         functions=parse_functions(config.getini("fencepost_functions")),
+        tries_fixes=config.getoption("fencepost_try_fixes"),
         declarations=Declarations(
             logs=config.getini("fencepost_logs"),
             statistics=config.getini("fencepost_statistics"),
@@ -57,6 +58,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         accepted_path=config.rootpath / config.getini("fencepost_accepted"),
         accept=config.getoption("fencepost_accept"),
         strict=config.getoption("fencepost_strict"),
+        tries_fixes=options.tries_fixes,
         is_sqlite_only=_is_sqlite_only(config),
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},

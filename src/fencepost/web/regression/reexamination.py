@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import combinations
 
@@ -38,7 +39,7 @@ def reexamine(
         copy = workspace.copy_for(replayer)
         workspace.prepare(replayer, copy)
         followers = Followers(requests.get(replayer, ()), partial(workspace.prepare, copy=copy))
-        return Examination(copy, workspace.options, results, followers)
+        return Examination(copy, replace(workspace.options, tries_fixes=False), results, followers, is_trial=True)
 
     locking: dict[Replayer, Footprint] = {}
     for request in requests:

@@ -101,6 +101,12 @@ def branch_of(checkpoint: Channel) -> Channel:
     return ours
 
 
+def keep_branching(branch: Channel) -> None:
+    """Make a checkpoint of a branch that has not been used yet, so that ``branch_of`` can be called for it."""
+    with contextlib.suppress(OSError):  # the examiner finds out that it has died
+        branch.send(None)
+
+
 def _fork_quietly() -> int:
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about other threads
         return fork()
@@ -118,9 +124,11 @@ def _be_checkpoint(
         return
     channel.send(None)
     limit_resources()
-    channel = _branch(channel)
-    _, (lifeline,) = channel.receive_with_attachments()
-    tether(lifeline, -getpgrp())
+    lifelines: list[Channel] = []
+    while not lifelines:  # `keep_branching` sends none
+        channel = _branch(channel)
+        _, lifelines = channel.receive_with_attachments()
+    tether(lifelines[0], -getpgrp())
     nice(NICENESS)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
     ForkServer(request, request_time, channel, inherited, invariants).serve(threads)

@@ -9,9 +9,11 @@ from typing import NamedTuple
 from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.adapters.orms.base import Address
+from fencepost.web.adapters.orms.variables import Variables
+from fencepost.web.data.edits import Remedy
 from fencepost.web.data.recordings import InitialKeys, OrmName, Snapshot
 from fencepost.web.data.translation import Translation
-from fencepost.web.data.units import Message, Outcome
+from fencepost.web.data.units import FunctionName, Message, Outcome
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.warmup import Loadable
 
@@ -32,6 +34,7 @@ class ReplaySetup:
     """The functions to stub, as in ``Options``."""
     has_redis: bool = False
     """Whether the examiner can start a Redis server."""
+    edits: Remedy = ()
 
 
 @dataclass(frozen=True)
@@ -64,6 +67,8 @@ class StartReplay:
     """Whether to call the user's invariants in place of the request."""
     task: bytes | None = None
     """A task to run in place of the request, as in ``QueuedTask``."""
+    watched: FunctionName | None = None
+    """A function whose variables are to be reported."""
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
@@ -214,6 +219,7 @@ class Responded:
     file_failure: FileFailure | None = None
     pid: int = field(default_factory=getpid, kw_only=True)
     violations: Violations = field(default_factory=dict)
+    variables: Variables = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from fencepost.web.adapters.orms.base import BeforeStatement, Redirection
 from fencepost.web.adapters.orms.django import DjangoRedirection
 from fencepost.web.adapters.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.adapters.orms.translating import translating
+from fencepost.web.adapters.orms.variables import watch_variables
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import OrmName
@@ -33,6 +34,7 @@ from fencepost.web.data.units import Ending, Outcome, Production, Unit
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, report_sleeps, start_clock
+from fencepost.web.replay.edits import apply_edits
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.files.overlay import Overlay
 from fencepost.web.replay.files.patches import FilePatches
@@ -163,6 +165,7 @@ class ForkServer:
     def _prepare(self, setup: ReplaySetup) -> None:
         link = self._link
         self._redirect(setup, lambda stack: link.ask(Executing(stack)))
+        apply_edits(setup.edits)
         report_effects(link, setup.effects)
         share_caches(link, self._request_time, has_redis=setup.has_redis)
         share_huey_locks(link)
@@ -183,6 +186,7 @@ class ForkServer:
             with threads.replaced(self._link), self._request.application_context():
                 violations = check(self._invariants, self._orm)
             return Responded(Outcome(Ending.ACCEPTED, "checked"), tracker.loaded(), violations=violations)
+        variables = watch_variables(message.watched) if message.watched else {}
         try:
             if message.task is None:
                 with self._as_user(message.translation):
@@ -192,7 +196,9 @@ class ForkServer:
                     outcome = self._run(_load_task(message.task), threads)
         except NotExamined as obstacle:
             return obstacle
-        return Responded(outcome, tracker.loaded(), self._file_patches.failure_behind(outcome.error))
+        return Responded(
+            outcome, tracker.loaded(), self._file_patches.failure_behind(outcome.error), variables=variables
+        )
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
         if not translation:

@@ -16,6 +16,7 @@ from fencepost.findings.accepted import Hazard, Key, place_of
 from fencepost.findings.diagnostics import Location
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.recordings import without_operation
+from fencepost.web.data.results import Fixes
 from fencepost.web.data.rules import Evidence
 
 
@@ -62,6 +63,14 @@ def find_causes(findings: Iterable[Finding], notes: Sequence[Finding] = ()) -> l
         group.extend(note for note in notes if function_of(note) in places)
         group.sort(key=importance)
     return sorted(map(Cause, groups), key=lambda cause: importance(cause.worst))
+
+
+def joined_by_fix(causes: Iterable[Cause], fixes: Fixes) -> list[Cause]:
+    """Join the causes whose worst findings one tried fix removes."""
+    groups: dict[Hashable, list[Finding]] = {}
+    for cause in causes:
+        groups.setdefault(fixes.of(cause.worst) or cause, []).extend(cause.findings)
+    return [Cause(sorted(group, key=importance)) for group in groups.values()]
 
 
 def by_function(findings: Iterable[Finding]) -> list[Cause]:

@@ -9,7 +9,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.findings.accepted import update_accepted
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import replace_reproducers
-from fencepost.web.reporting import json_report, page, regression_files
+from fencepost.web.reporting import fixes, json_report, page, regression_files
 from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.reporting.report import Report
 
@@ -20,7 +20,7 @@ def write_results(report: Report) -> Report:
     """Return the report, with an error if its files cannot be written. None has the name of a file of the gate."""
     directory = report.options.directory
     formats = []
-    for module in (json_report, page):
+    for module in (json_report, page, fixes) if report.options.tries_fixes else (json_report, page):
         path = directory / module.FILE_NAME
         if _may_replace(path, module.is_report):
             formats.append(module)

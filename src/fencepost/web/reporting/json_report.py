@@ -6,9 +6,12 @@ from typing import Any
 from fencepost.base.text import one_line
 from fencepost.findings.accepted import AcceptedEndpoint, Key, PluginEntry
 from fencepost.findings.diagnostics import Diagnostic, Location
+from fencepost.findings.locations import location_of
 from fencepost.findings.paths import relative_path
+from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding
-from fencepost.web.data.results import Competition, EndpointResult, Exploration, Pair, Pairs
+from fencepost.web.data.results import Competition, EndpointResult, Exploration, Fix, Fixes, Pair, Pairs
+from fencepost.web.data.trials import Bug
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.report import Report
@@ -80,7 +83,39 @@ def _finding(report: Report, finding: Finding) -> dict[str, Any]:
         "notes": [one_line(note) for note in (*finding.background, *finding.diagnostic.notes)],
         "reproduce": one_line(report.rerun_command(finding)),
         "regression_test": relative_path(file.path) if file else None,
+        **(_trials(report.results.fixes, finding) if report.options.tries_fixes else {}),
     }
+
+
+def _trials(fixes: Fixes, finding: Finding) -> dict[str, Any]:
+    fix = fixes.of(finding)
+    rejections = fixes.rejected.get(Bug.of(finding), ())
+    return {
+        "fix": _fix(fix) if fix else None,
+        "rejected_fixes": [{"edits": _remedy(each.edits), "reason": one_line(each.reason)} for each in rejections],
+    }
+
+
+def _fix(fix: Fix) -> dict[str, Any]:
+    return {
+        "edits": _remedy(fix.edits),
+        "together_with": _remedy(fix.together_with),
+        "complete": fix.is_complete,
+        "explorations": [_exploration(each) for each in fix.explorations],
+        "exceptions": list(fix.exceptions),
+        "notes": list(fix.notes),
+        "left_out": [one_line(name) for name in fix.left_out],
+    }
+
+
+def _remedy(remedy: Remedy) -> list[dict[str, Any]]:
+    return [
+        {
+            "location": _location(location_of(edit.site)) if isinstance(edit, SourceEdit) else None,
+            "instruction": one_line(edit.instruction),
+        }
+        for edit in remedy
+    ]
 
 
 def _diagnostic(diagnostic: Diagnostic) -> dict[str, Any]:

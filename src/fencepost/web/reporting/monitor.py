@@ -114,6 +114,8 @@ class Monitor:
             text += f", and {status.begun - status.finished} in part"
         if not status.begun:
             text += "; the first needs a copy of the database"
+        if status.is_trying_fixes:
+            text = "fencepost: trying fixes"
         text += f" ({elapsed_s:.0f} s)"
         fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
         with self._terminal:

@@ -7,9 +7,10 @@ from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
 from fencepost.findings.layout import Remark, describe_location, help_remark
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import Blocked
-from fencepost.web.data.results import Competition, Pairs
+from fencepost.web.data.results import Competition, Fix, Pairs
 from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
+from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_trials
 from fencepost.web.reporting.report import Report, abridged
 
 
@@ -34,22 +35,32 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
     remarks = [Remark("note", one_line(note)) for note in notes]
     if verbose and finding.evidence:
         remarks.insert(0, Remark("evidence", f"{finding.evidence.code} ({finding.evidence.value})"))
-    return [*remarks, help_remark(finding.diagnostic)]
+    remarks += remarks_on_trials(report, finding, verbose=verbose)
+    return remarks if report.results.fixes.of(finding) else [*remarks, help_remark(finding.diagnostic)]
 
 
 def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
     """Name the further errors of a cause, in one remark for each advice that they need."""
     errors = by_key(filter(report.is_error, cause.findings), report.scope.root)
-    worst, *others = (findings[0] for findings in errors.values())
-    names: dict[str, list[str]] = {}
+    fixes = report.results.fixes
+    parts = {(key, fixes.of(each)): each for key, findings in errors.items() for each in reversed(findings)}
+    worst, *others = sorted(parts.values(), key=cause.findings.index)
+    names: dict[Fix | str, list[str]] = {}
     for finding in others:
         place = "" if function_of(finding) == function_of(worst) else f" at {place_of(finding)}"
         name = f"{finding.symptom} of {finding.subject} in a {hazard_of(finding.scenario)}{place}"
-        names.setdefault(finding.diagnostic.help, []).append(name)
-    return [
-        Remark("also", abridged(each) if advice == worst.diagnostic.help else f"{abridged(each)}; {advice}")
-        for advice, each in names.items()
-    ]
+        names.setdefault(fixes.of(finding) or finding.diagnostic.help, []).append(name)
+    remarks: list[Remark] = []
+    for advice, each in names.items():
+        if advice is fixes.of(worst):
+            remarks.insert(0, Remark("also", f"{abridged(each)}, which that fix removes as well"))
+        elif isinstance(advice, Fix):
+            remarks += [Remark("also", f"{abridged(each)}, with another fix"), *remarks_on_fix(advice)]
+        else:
+            text = f"{abridged(each)}, for which no fix was found" if report.options.tries_fixes else abridged(each)
+            is_shown = advice == worst.diagnostic.help and not fixes.of(worst)
+            remarks.append(Remark("also", text if is_shown else f"{text}; {advice}"))
+    return remarks
 
 
 def advice_on_obstacles(report: Report) -> str:
@@ -125,6 +136,8 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
         yield "checked", f"{counted(len(results.checked_invariants), 'invariant')}: {_describe_invariants(report)}"
     if pairs := _describe_pairs(results.pairs):
         yield "pairs", pairs
+    if report.options.tries_fixes and report.failing:
+        yield "fixes", describe_fixes(report)
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"

@@ -15,7 +15,7 @@ from fencepost.web.data.obstacles import Tolerance, Unreached, WrongTypes
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
-from fencepost.web.reporting.causes import Cause, by_function, by_key, find_causes, key_of
+from fencepost.web.reporting.causes import Cause, by_function, by_key, find_causes, joined_by_fix, key_of
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.reach import Effort, Reach, Scope
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
@@ -44,6 +44,7 @@ class ReportOptions:
     accepted_path: Path
     accept: bool = False
     strict: bool = False
+    tries_fixes: bool = False
     verbose: bool = False
     is_sqlite_only: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
@@ -96,7 +97,8 @@ class Report:
     @cached_property
     def failing(self) -> list[Cause]:
         """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new."""
-        return find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
+        causes = find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
+        return joined_by_fix(causes, self.results.fixes)
 
     @cached_property
     def accepted(self) -> list[Cause]:

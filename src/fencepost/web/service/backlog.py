@@ -11,6 +11,7 @@ Invariants
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
 - Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
+- The trials of fixes are jobs, too. They come last, one at a time, and add nothing to the findings or the coverage.
 - Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
 - From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
 """
@@ -39,9 +40,10 @@ from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Results
-from fencepost.web.replay.checkpoint import branch_of
+from fencepost.web.replay.checkpoint import branch_of, keep_branching
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
+from fencepost.web.service.fixes import FixSearch
 from fencepost.web.service.pool import Choice, Member, Pool
 from fencepost.web.service.readers import Readers, chosen_notes
 
@@ -69,6 +71,8 @@ class OpenJob:
     is_running: bool = False
     is_dropped: bool = False
     review: Review | None = None
+    spares: Sequence[Channel] = ()
+    """The checkpoints from which its trials will branch."""
 
     @property
     def awaits_readers(self) -> bool:
@@ -107,6 +111,7 @@ class Backlog:
         """The features of the requests that were left out because others had them, by endpoint."""
         self._pool = Pool(options.max_pairs)
         self._readers = Readers()
+        self._fix_search = FixSearch() if options.tries_fixes else None
         self._newcomers: dict[int, Member] = {}
         """The requests that are still to join the pool, by the number of their job."""
         self._have_tests_ended = False
@@ -194,13 +199,14 @@ class Backlog:
                 jobs=len(self._closed) + len(jobs),
                 begun=len(self._closed) + sum(each.stages > 0 for each in jobs),
                 finished=len(self._closed),
+                is_trying_fixes=any(each.job.trial for each in self._open),
             )
 
     def results(self) -> Results:
         with self._changed:
             results = Results()
             results.add(self._recorded)
-            by_job = self._closed | {each.number: self._results_of(each) for each in self._open}
+            by_job = self._closed | {each.number: self._results_of(each) for each in self._open if not each.job.trial}
             for number in sorted(by_job):
                 results.add(by_job[number])
             results.pairs.left_out |= self._pool.left_out
@@ -209,6 +215,8 @@ class Backlog:
                 if self._deduplicator.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
             leave_to_callers(results)
+            if self._fix_search:
+                results.fixes = self._fix_search.fixes
             return results
 
     @property
@@ -218,7 +226,10 @@ class Backlog:
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
         self._deduplicator.add(self._numbers, job.features)
-        self._open.append(OpenJob(self._numbers, job, checkpoints))
+        spares = checkpoints if self._fix_search and not job.trial else ()
+        for spare in spares:
+            keep_branching(spare)
+        self._open.append(OpenJob(self._numbers, job, list(map(branch_of, spares)) or checkpoints, spares=spares))
 
     def _update(self) -> None:
         self._remove_redundant()
@@ -230,6 +241,8 @@ class Backlog:
         self._plan_reviews()
         if self._wait_budget.has_run_out:
             self._make_room()
+        else:
+            self._plan_trial()
         assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
         self._changed.notify_all()
 
@@ -258,6 +271,11 @@ class Backlog:
             if is_final or not notes:
                 open_job.review = self._readers.review_of(notes, open_job.job.requests[0])
 
+    def _plan_trial(self) -> None:
+        is_idle = self._have_tests_ended and not self._open
+        if self._fix_search and is_idle and (trial := self._fix_search.next_trial(self.results().findings)):
+            self._open_job(*trial)
+
     def _need_for(self, open_job: OpenJob) -> Need:
         return self._deduplicator.need_for(open_job.number, open_job.job.features)
 
@@ -273,8 +291,7 @@ class Backlog:
     def _remove_redundant(self) -> None:
         for open_job in list(self._open):
             if open_job.examiner is None and self._need_for(open_job) is Need.REDUNDANT:
-                self._open.remove(open_job)
-                open_job.close_checkpoints()
+                self._remove(open_job)
                 if not (open_job.job.is_pair or open_job.job.is_survey):
                     self._passed_over[open_job.job.endpoint] |= open_job.job.features
 
@@ -292,9 +309,15 @@ class Backlog:
                 self._deduplicator.withdraw(dropped.number, dropped.job.features)
 
     def _close(self, open_job: OpenJob) -> None:
-        self._closed[open_job.number] = self._results_of(open_job)
+        if not open_job.job.trial:
+            self._closed[open_job.number] = self._results_of(open_job)
+        self._remove(open_job)
+
+    def _remove(self, open_job: OpenJob) -> None:
         self._open.remove(open_job)
         open_job.close_checkpoints()
+        if self._fix_search:
+            self._fix_search.note_end(open_job.job, open_job.spares, open_job.state)
 
     def _results_of(self, open_job: OpenJob) -> Results:
         results = Results()

@@ -8,7 +8,7 @@ import json
 import os
 import pickle
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple, cast
@@ -23,6 +23,7 @@ from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.adapters.orms.base import Address
+from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.obstacles import InternalFailure, Mismatch, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import Snapshot, TableRows, Value
 from fencepost.web.data.schemas import (
@@ -100,16 +101,21 @@ class Copies:
     def close(self) -> None:
         self._stack.close()
 
-    def copy_for(self, snapshot: Snapshot, create_tables: CreateTables) -> "Copy":
+    def copy_for(
+        self, snapshot: Snapshot, create_tables: CreateTables, constraints: Sequence[UniqueConstraint] = ()
+    ) -> "Copy":
         """Return a database with the tables of the snapshot. Its rows are whatever was last loaded."""
         schema = snapshot.schema
-        key = hashlib.blake2b(repr(schema).encode(), digest_size=6).hexdigest()
+        schema_key = _digest(schema)
+        key = _digest((schema_key, constraints)) if constraints else schema_key
         if key not in self._copies:
-            template = f"{self._server.run_name}_{key}"
+            template = f"{self._server.run_name}_{schema_key}"
             gaps = self._provide_template(template, schema, create_tables)
-            name = f"{template}_{os.getpid()}"
+            name = f"{self._server.run_name}_{key}_{os.getpid()}"
             self._databases.create(name, template=template)
             self._copies[key] = self._stack.enter_context(self._open(name, schema, gaps))
+            for constraint in constraints:
+                self._copies[key].add_constraint(constraint)
         for other in self._copies.keys() - {key}:  # the server limits the number of connections
             self._copies[other].database.disconnect()
         return self._copies[key]
@@ -204,6 +210,12 @@ class Copy:
         for schema, parent, child, trigger in self._client.query(_FOREIGN_KEY_CHECKS):
             self._optional_checks.setdefault(self._keys[TableName(schema, parent)], []).append((child, trigger))
 
+    def add_constraint(self, constraint: UniqueConstraint) -> None:
+        """Add a constraint, if the copy has its table. Call this before any rows are loaded."""
+        if name := self._names.get(constraint.table):
+            columns = ", ".join(map(identifier, constraint.columns))
+            self._client.query(f"TRUNCATE {name} CASCADE; ALTER TABLE {name} ADD UNIQUE ({columns})")
+
     def set_default_isolation(self, level: Isolation) -> None:
         """Set the level of later connections. This form takes precedence over what the server has for the role."""
         if level is self._isolation:
@@ -273,6 +285,10 @@ class Copy:
         for column in stored.values():
             if sequence := columns[column].sequence:
                 yield f"SELECT setval({literal(sequence)}, greatest(max({identifier(column)}), 1)) FROM {name}"
+
+
+def _digest(value: object) -> str:
+    return hashlib.blake2b(repr(value).encode(), digest_size=6).hexdigest()
 
 
 def literal_for(value: Value, column_type: str) -> str:

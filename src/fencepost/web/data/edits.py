@@ -1,0 +1,85 @@
+"""The edits of a project that ``--fencepost-try-fixes`` tries. Replays and reports get the same text from here."""
+
+import io
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from fencepost.program.call_sites import CallSite
+
+
+class Splice(NamedTuple):
+    """The text that replaces the characters between two offsets of a file."""
+
+    start: int
+    end: int
+    text: str
+
+
+@dataclass(frozen=True)
+class SourceEdit:
+    """An edit of one function, with the imports that it needs."""
+
+    site: CallSite
+    instruction: str
+    splices: tuple[Splice, ...]
+    source: str = field(repr=False)
+    """The whole file without any edit."""
+    caveats: tuple[str, ...] = ()
+    """What may go wrong where no trial looks."""
+    milder: "SourceEdit | None" = None
+    """What to try in its place if it causes a deadlock."""
+
+
+@dataclass(frozen=True)
+class UniqueConstraint:
+    """An edit of the schema."""
+
+    table: str
+    columns: tuple[str, ...]
+
+    @property
+    def instruction(self) -> str:
+        return f"add a `UniqueConstraint` on {self.table} ({', '.join(self.columns)}), with a migration"
+
+
+Edit = SourceEdit | UniqueConstraint
+Remedy = tuple[Edit, ...]
+
+
+@dataclass(frozen=True)
+class EditedFile:
+    """A file before and after its edits."""
+
+    path: str
+    before: str
+    after: str
+    origins: list[int]
+    """The former number of each line. A new line has that of the line before which it is inserted."""
+    functions: frozenset[str]
+    """The qualified names of the edited functions."""
+
+
+def edited_files(edits: Iterable[Edit]) -> list[EditedFile]:
+    by_path: dict[str, list[SourceEdit]] = {}
+    for edit in edits:
+        if isinstance(edit, SourceEdit):
+            by_path.setdefault(edit.site.path, []).append(edit)
+    return [_edited_file(path, by_path[path]) for path in sorted(by_path)]
+
+
+def lines_of(source: str) -> list[str]:
+    """Split a source as the compiler does. ``str.splitlines`` would also split at a form feed."""
+    return io.StringIO(source, newline="").readlines()
+
+
+def _edited_file(path: str, edits: list[SourceEdit]) -> EditedFile:
+    before = after = edits[0].source
+    newline = "\r\n" if "\r\n" in before else "\n"
+    origins = list(range(1, len(lines_of(before)) + 1))
+    splices = dict.fromkeys(splice for edit in edits for splice in edit.splices)  # several may add the same import
+    for start, end, text in sorted(splices, key=lambda splice: (splice.start, splice.end))[::-1]:
+        first, last = before.count("\n", 0, start), before.count("\n", 0, end)
+        after = after[:start] + text.replace("\n", newline) + after[end:]
+        origins[first:last] = [first + 1] * text.count("\n")
+    return EditedFile(path, before, after, origins, frozenset(edit.site.function for edit in edits))

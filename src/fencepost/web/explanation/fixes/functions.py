@@ -1,0 +1,188 @@
+"""The source of one function, and the edits that can be made to it."""
+
+import ast
+import sys
+from collections.abc import Iterator
+from itertools import accumulate
+from pathlib import Path
+from typing import Self
+
+from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.web.data.edits import SourceEdit, Splice, lines_of
+
+_Definition = ast.FunctionDef | ast.AsyncFunctionDef
+_Node = ast.stmt | ast.expr | ast.keyword
+
+
+class Function:
+    """A function of the project, as its file has it."""
+
+    def __init__(self, site: CallSite, source: str, module: ast.Module, node: _Definition) -> None:
+        self.path = site.path
+        self.name = site.function
+        self.node = node
+        self._source = source
+        self._module = module
+        self._lines = lines_of(source)
+        self._offsets = [0, *accumulate(map(len, self._lines))]
+        self._parents = {child: parent for parent in ast.walk(node) for child in ast.iter_child_nodes(parent)}
+
+    @classmethod
+    def at(cls, site: CallSite) -> Self | None:
+        site = _outside_comprehensions(site)
+        try:
+            source = Path(site.path).read_bytes().decode()
+            module = ast.parse(source)
+        except (OSError, SyntaxError, ValueError):
+            return None
+        for node in ast.walk(module):
+            if isinstance(node, _Definition) and node.name == site.function.split(".")[-1] and spans(node, site.line):
+                return cls(site, source, module, node)
+        return None
+
+    def line_in(self, stack: CallStack) -> int | None:
+        """Return its line that leads to a step, if it has one."""
+        sites = map(_outside_comprehensions, stack)
+        return next((site.line for site in sites if (site.path, site.function) == (self.path, self.name)), None)
+
+    def statement_at(self, line: int | None) -> ast.stmt | None:
+        """Return the innermost statement with this line before which another one can be inserted."""
+        found = [node for node in self._parents if isinstance(node, ast.stmt) and line and spans(node, line)]
+        for node in reversed(found):
+            if self._indentation(node).isspace() and not self.text_of(node).startswith(("elif ", "elif(")):
+                return node
+        return None
+
+    def nodes_at(self, line: int) -> list[ast.expr]:
+        return [node for node in self._parents if isinstance(node, ast.expr) and spans(node, line)]
+
+    def ancestors(self, node: ast.AST) -> Iterator[ast.AST]:
+        while node in self._parents:
+            node = self._parents[node]
+            yield node
+
+    def always_reaches(self, first: ast.stmt, second: ast.stmt) -> bool:
+        """Return whether only an exception from a call can keep the second statement from following the first."""
+        around = {first, *self.ancestors(first)}
+        exits = [each for each in self._parents if isinstance(each, ast.Return | ast.Raise | ast.Break | ast.Continue)]
+        if first.lineno >= second.lineno or any(first.lineno <= each.lineno < second.lineno for each in exits):
+            return False
+        return not around.isdisjoint(self.block_of(second))
+
+    def block_of(self, statement: ast.stmt) -> list[ast.stmt]:
+        fields = (value for _, value in ast.iter_fields(self._parents[statement]))
+        return next(value for value in fields if isinstance(value, list) and statement in value)
+
+    def may_be_none(self, expression: str) -> bool:
+        """Return whether the function tests an expression for its truth or for None."""
+        for node, parent in self._parents.items():
+            if isinstance(node, ast.Name | ast.Attribute) and ast.unparse(node) == expression:
+                match parent:
+                    case ast.If() | ast.IfExp() | ast.BoolOp() | ast.UnaryOp():
+                        return True
+                    case ast.Compare(comparators=[ast.Constant(value=None)]):
+                        return True
+        return False
+
+    def text_of(self, node: _Node) -> str:
+        return self._source[self.start(node) : self.end(node)]
+
+    def start(self, node: _Node) -> int:
+        return self._offset(node.lineno, node.col_offset)
+
+    def end(self, node: _Node) -> int:
+        return self._offset(node.end_lineno or 0, node.end_col_offset or 0)
+
+    def prepend(self, node: _Node, text: str) -> Splice:
+        return Splice(self.start(node), self.start(node), text)
+
+    def append(self, node: _Node, text: str) -> Splice:
+        return Splice(self.end(node), self.end(node), text)
+
+    def insert_before(self, statement: ast.stmt, *lines: str) -> Splice:
+        """Insert lines above a statement and its comment."""
+        index = statement.lineno - 1
+        while index and self._lines[index - 1].startswith(f"{self._indentation(statement)}# "):
+            index -= 1
+        text = "".join(f"{self._indentation(statement)}{line}\n" for line in lines)
+        return Splice(self._offsets[index], self._offsets[index], text)
+
+    def move_after(self, statement: ast.stmt, other: ast.stmt) -> list[Splice]:
+        start, end = self._offsets[statement.lineno - 1], self._offsets[statement.end_lineno or 0]
+        target = self._offsets[other.end_lineno or 0]
+        return [Splice(start, end, ""), Splice(target, target, self._source[start:end].replace("\r\n", "\n"))]
+
+    def imported(self, module: str, name: str) -> tuple[str, list[Splice]]:
+        """Return the name under which the function can use a member of a module, and any import that this takes."""
+        earlier = [each for each in self._module.body if each.lineno < self.node.lineno]
+        imports = [each for each in earlier if isinstance(each, ast.Import | ast.ImportFrom)]
+        by_name = [each for each in imports if isinstance(each, ast.ImportFrom) and not each.level]
+        is_there = any(each.module == module and name in map(ast.unparse, each.names) for each in by_name)
+        if is_there and name not in _bound_in(self.node):
+            return name, []
+        line = f"from {module} import {name}"
+        if name in _bound_in(self._module):
+            name = f"{module.rpartition('.')[2]}_{name}"
+            line += f" as {name}"
+        siblings = [each for each in by_name if _section_of(str(each.module)) == _section_of(module)]
+        if later := [each for each in siblings if str(each.module) > module]:
+            return name, [self.insert_before(later[0], line)]
+        preceding = siblings or imports or earlier[: bool(ast.get_docstring(self._module))]
+        offset = self._offsets[preceding[-1].end_lineno or 0] if preceding else 0
+        return name, [Splice(offset, offset, f"{line}\n")]
+
+    def edit(self, line: int, instruction: str, *splices: Splice, caveats: tuple[str, ...] = ()) -> SourceEdit:
+        return SourceEdit(CallSite(self.path, line, self.name), instruction, splices, self._source, caveats)
+
+    def extend(self, node: ast.expr, text: str) -> SourceEdit:
+        """Return the edit that appends some text to an expression."""
+        instruction = f"add `{text}` after `{abbreviated(node)}`"
+        return self.edit(node.end_lineno or node.lineno, instruction, self.append(node, text))
+
+    def _indentation(self, statement: ast.stmt) -> str:
+        return self._source[self._offsets[statement.lineno - 1] : self.start(statement)]
+
+    def _offset(self, line: int, column: int) -> int:
+        return self._offsets[line - 1] + len(self._lines[line - 1].encode()[:column].decode())  # `ast` counts bytes
+
+
+def spans(node: _Node, line: int) -> bool:
+    return node.lineno <= line <= (node.end_lineno or node.lineno)
+
+
+def abbreviated(node: ast.expr) -> str:
+    """Return an expression without the arguments of its calls."""
+    match node:
+        case ast.Call():
+            return f"{abbreviated(node.func)}({'...' if node.args or node.keywords else ''})"
+        case ast.Attribute():
+            return f"{abbreviated(node.value)}.{node.attr}"
+    return ast.unparse(node)
+
+
+def call_of(statement: ast.stmt | None) -> ast.Call | None:
+    """Return the call of which a statement consists, if its result is not used."""
+    match statement:
+        case ast.Expr(value=ast.Call() as call) | ast.Expr(value=ast.Await(value=ast.Call() as call)):
+            return call
+    return None
+
+
+def _section_of(module: str) -> str:
+    package = module.partition(".")[0]
+    return "" if package in sys.stdlib_module_names else package
+
+
+def _outside_comprehensions(site: CallSite) -> CallSite:
+    return site._replace(function=site.function.partition(".<locals>.<")[0])
+
+
+def _bound_in(tree: ast.AST) -> Iterator[str]:
+    for node in ast.walk(tree):
+        match node:
+            case ast.Name(id=name, ctx=ast.Store()) | ast.arg(arg=name):
+                yield name
+            case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
+                yield node.name
+            case ast.alias():
+                yield node.asname or node.name

@@ -1,0 +1,203 @@
+"""How each ORM spells a transaction, a lock, and an effect that waits for the commit."""
+
+import ast
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from fencepost.program.call_sites import CallStack
+from fencepost.races.statements import Statement
+from fencepost.storage.sql.effects import ControlVerb
+from fencepost.web.adapters.orms.variables import Variable
+from fencepost.web.data.edits import Remedy, SourceEdit, Splice
+from fencepost.web.execution.call_sites import application_sites
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.fixes.functions import Function, abbreviated, call_of, spans
+from fencepost.web.explanation.places import Step
+
+_JOIN = re.compile(r"\bJOIN\b")
+_ATOMIC = re.compile(r"(\w+\.)*atomic(\(.*\))?")
+_ON_COMMIT_IN_TESTS = (
+    "a test that runs in a transaction needs `captureOnCommitCallbacks(execute=True)` to see that call"
+)
+
+
+@dataclass(frozen=True)
+class Idioms(ABC):
+    """The edits of one function in the terms of an ORM."""
+
+    function: Function
+    alone: RequestRun
+    """The request by itself."""
+
+    @abstractmethod
+    def transaction(self, first: Step, last: Step) -> Remedy | None:
+        """Return the edits that put two steps into one transaction, or None if the function cannot do that."""
+
+    @abstractmethod
+    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+        """Return the edit that makes a read lock its rows, if this expression looks like its query."""
+
+    @abstractmethod
+    def lock(self, variable: Variable, *, reloads: bool) -> tuple[list[str], list[Splice]]:
+        """Return the statements that lock the row of an instance, and their imports."""
+
+    @abstractmethod
+    def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
+        """Yield the ways to make an effect happen after the commit."""
+
+    def with_fallback(self, lock: SourceEdit) -> SourceEdit:
+        """Return a lock with its ``milder`` form, if it has one."""
+        return lock
+
+
+class DjangoIdioms(Idioms):
+    def transaction(self, first: Step, last: Step) -> Remedy | None:
+        function, node = self.function, self.function.node
+        lines = [function.line_in(step.stack) or node.lineno for step in (first, last)]
+        blocks = [each for each in ast.walk(node) if isinstance(each, ast.With) and all(spans(each, n) for n in lines)]
+        managers = [*node.decorator_list, *(item.context_expr for block in blocks for item in block.items)]
+        if any(_ATOMIC.fullmatch(ast.unparse(each)) for each in managers):
+            return ()
+        is_generator = any(isinstance(each, ast.Yield | ast.YieldFrom) for each in ast.walk(node))
+        if is_generator or isinstance(node, ast.AsyncFunctionDef):  # the body would run after the commit
+            return None
+        name, imports = function.imported("django.db", "transaction")
+        instruction = f"put `@{name}.atomic` directly above `def {node.name}`"
+        return (function.edit(node.lineno, instruction, *imports, function.insert_before(node, f"@{name}.atomic")),)
+
+    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+        # PostgreSQL cannot lock the nullable side of a join.
+        lock = '.select_for_update(of=["self"])' if _JOIN.search(read.request.text) else ".select_for_update()"
+        match node:
+            case ast.Call(func=ast.Name(id="get_object_or_404" | "get_list_or_404"), args=[query, *_]):
+                is_model = abbreviated(query).rpartition(".")[2][:1].isupper()
+                return self.function.extend(query, f".objects{lock}" if is_model else lock)
+            case ast.Call(func=ast.Attribute(attr="get"), args=[ast.Constant(), *_]):  # that of a dictionary
+                return None
+            case ast.Call(func=ast.Attribute(query, "get" | "get_or_create" | "first" | "last" | "latest" | "exists")):
+                return self.function.extend(query, lock)
+        match next(self.function.ancestors(node)):
+            case ast.For(iter=query) | ast.comprehension(iter=query) | ast.Call(func=ast.Name("list"), args=[query]):
+                if query is node and isinstance(node, ast.Name | ast.Attribute | ast.Call):
+                    return self.function.extend(node, lock)
+        return None
+
+    def lock(self, variable: Variable, *, reloads: bool) -> tuple[list[str], list[Splice]]:
+        lock = f"{variable.source}.select_for_update().filter(pk={variable.name}.pk).exists()"
+        return [lock, f"{variable.name}.refresh_from_db()"] if reloads else [lock], []
+
+    def with_fallback(self, lock: SourceEdit) -> SourceEdit:
+        """``FOR UPDATE`` also blocks each insert that refers to the row, which ``FOR NO KEY UPDATE`` does not."""
+
+        def milder(code: str) -> str:
+            return code.replace("select_for_update(", "select_for_update(no_key=True, ").replace(", )", ")")
+
+        splices = tuple(each._replace(text=milder(each.text)) for each in lock.splices)
+        caveats = (*lock.caveats, "only PostgreSQL supports `no_key`")
+        return replace(
+            lock, milder=replace(lock, instruction=milder(lock.instruction), splices=splices, caveats=caveats)
+        )
+
+    def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
+        """Defer a call that makes no write. Unlike a lambda, ``partial`` evaluates the arguments at once."""
+        writing = {site for each in self.alone.statements if each.effects.writes for site in each.request.stack}
+        for site in reversed(application_sites(effect)):
+            function = None if site in writing else Function.at(site)
+            call = call_of(function.statement_at(site.line)) if function else None
+            if function is None or call is None:
+                continue
+            transaction, imports = function.imported("django.db", "transaction")
+            partial, more_imports = function.imported("functools", "partial")
+            callee, opening = abbreviated(call.func), f"{transaction}.on_commit({partial}("
+            parenthesis = function.end(call.func)
+            arguments = [*call.args, *(each.value for each in call.keywords)]
+            comma = ", " if arguments else ""
+            is_wrapped = all(each.lineno != call.func.end_lineno for each in arguments)
+            yield function.edit(
+                call.lineno,
+                f"replace `{abbreviated(call)}` with `{opening}{callee}{comma and ', ...'}))`",
+                *imports,
+                *more_imports,
+                function.prepend(call, opening),
+                Splice(parenthesis, parenthesis + 1, comma.rstrip() if is_wrapped else comma),
+                function.append(call, ")"),
+                caveats=(_ON_COMMIT_IN_TESTS,),
+            )
+            return
+
+
+class SqlAlchemyIdioms(Idioms):
+    def transaction(self, first: Step, last: Step) -> Remedy | None:
+        """Turn the commits between two steps into flushes, if each path from them leads to the final commit."""
+        function = self.function
+        final = next(iter(self._commits(last.index)), None)
+        edits = []
+        for statement in dict.fromkeys(self._commits(first.index, last.index)):
+            call = call_of(statement)
+            if not (statement and call and final and function.always_reaches(statement, final)):
+                return None
+            if not isinstance(call.func, ast.Attribute) or call.func.attr != "commit":
+                return None
+            end = function.end(call.func)
+            flush = Splice(end - len("commit"), end, "flush")
+            edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush))
+        return tuple(edits)
+
+    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+        """Add ``populate_existing``, too. An instance that the session has loaded before would keep its values."""
+        function = self.function
+        model = _model_in(node) if _JOIN.search(read.request.text) else ""
+        lock = f".with_for_update(of={model})" if model else ".with_for_update()"
+        match node:
+            case ast.Call(func=ast.Attribute(attr="execute" | "exec" | "scalar" | "scalars"), args=[query, *_]):
+                return function.extend(query, f"{lock}.execution_options(populate_existing=True)")
+            case ast.Call(func=ast.Attribute(attr="get" | "get_one"), args=[ast.Name() | ast.Attribute(), key]):
+                option = f'{{"of": {model}}}' if model else "True"
+                options = f"with_for_update={option}, populate_existing=True"
+                instruction = f"pass `{options}` to `{abbreviated(node)}`"
+                return function.edit(node.lineno, instruction, function.append(key, f", {options}"))
+            case ast.Call(func=ast.Attribute(query, method)) if "query" in abbreviated(query):
+                if method.partition("_or_")[0] in ("get", "first", "one", "all", "scalar"):
+                    return function.extend(query, f"{lock}.populate_existing()")
+        return None
+
+    def lock(self, variable: Variable, *, reloads: bool) -> tuple[list[str], list[Splice]]:
+        session = variable.source
+        imports: list[Splice] = []
+        if not session:
+            module, prefix = ("sqlalchemy.ext.asyncio", "async_") if variable.is_async else ("sqlalchemy.orm", "")
+            finder, imports = self.function.imported(module, f"{prefix}object_session")
+            session = f"{finder}({variable.name})"
+        options = f'["{variable.key}"], with_for_update=True'
+        if reloads:  # the model may load its relationships with outer joins
+            options = f'with_for_update={{"of": {variable.model}}}'
+        return [f"{'await ' if variable.is_async else ''}{session}.refresh({variable.name}, {options})"], imports
+
+    def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
+        function = self.function
+        statement = function.statement_at(function.line_in(effect))
+        call = call_of(statement)
+        final = next(filter(None, reversed(self._commits(0))), None)
+        if not (statement and call and final):
+            return
+        if final in function.block_of(statement) and function.always_reaches(statement, final):
+            instruction = f"move `{abbreviated(call)}` below the commit in line {final.lineno}"
+            yield function.edit(statement.lineno, instruction, *function.move_after(statement, final))
+
+    def _commits(self, start: int, end: float = float("inf")) -> list[ast.stmt | None]:
+        """Return the statement of the function that leads to each commit between two times, where it has one."""
+        between = [each for each in self.alone.statements if start <= each.began < end]
+        stacks = [each.request.stack for each in between if each.effects.has(ControlVerb.COMMIT)]
+        return [self.function.statement_at(self.function.line_in(stack)) for stack in stacks]
+
+
+def _model_in(query: ast.expr) -> str:
+    for node in ast.walk(query):
+        match node:
+            case ast.Call(func=ast.Name("select") | ast.Attribute(attr="select" | "query"), args=[model, *_]):
+                return ast.unparse(model)
+            case ast.Call(func=ast.Attribute(attr="get" | "get_one"), args=[model, _]) | ast.Attribute(model, "query"):
+                return ast.unparse(model)
+    return ""

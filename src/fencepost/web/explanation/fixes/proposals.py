@@ -1,0 +1,185 @@
+"""Chooses the remedies that are worth a trial, the most promising one first."""
+
+import ast
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import dropwhile
+
+from fencepost.findings.locations import location_of
+from fencepost.program.call_sites import CallStack
+from fencepost.races.statements import Statement
+from fencepost.web.adapters.orms.variables import Variable, Variables
+from fencepost.web.data.edits import Remedy, SourceEdit, UniqueConstraint
+from fencepost.web.data.findings import Finding
+from fencepost.web.data.recordings import OrmName
+from fencepost.web.data.units import FunctionName
+from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.call_sites import application_sites
+from fencepost.web.execution.changes import inserted_tables
+from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.fixes.functions import Function, abbreviated
+from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
+from fencepost.web.explanation.places import ReadWindow, Step, find_window, is_lock, steps_around
+from fencepost.web.scenarios.crashes import HarmfulCrash
+from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
+from fencepost.web.scenarios.races import HarmfulRace
+from fencepost.web.triage.failures import FailureCause, failure_of
+
+_IDIOMS: dict[OrmName, type[Idioms]] = {OrmName.DJANGO: DjangoIdioms, OrmName.SQLALCHEMY: SqlAlchemyIdioms}
+
+_STRING = re.compile(r"'(?:[^']|'')*'")
+_CONDITION = re.compile(r"\bWHERE\b(.*?)(?:\bORDER BY\b|\bLIMIT\b|\bFOR UPDATE\b|$)", re.DOTALL)
+_EQUATION = re.compile(r'[\s(]*(?:"?\w+"?\.)?"?(\w+)"? = \S+\s*')
+
+
+def for_race(finding: Finding, race: HarmfulRace) -> Iterator[Remedy]:
+    failure = failure_of(race.run) if race.harm.is_exception else None
+    if failure and failure.cause is FailureCause.DEADLOCK:
+        for held, wanted in failure.lock_orders:
+            if held.request.stack == wanted.request.stack:
+                yield from _sorted_loops(wanted.request.stack)
+        return
+    window = find_window(race, finding.scenario, race.baseline.parts)
+    if window is None:
+        return
+    if not race.harm.is_exception:
+        yield from _constraints(race, window.read)
+    part = race.baseline.parts[window.actor]
+    if idioms := _idioms(finding, part, window.alone):
+        yield from _locks(idioms, window, _variables(idioms, part))
+
+
+def for_crash(finding: Finding, crash: HarmfulCrash) -> Iterator[Remedy]:
+    steps = steps_around(crash)
+    idioms = _idioms(finding, crash.parts[1], crash.once)
+    if idioms and steps:
+        yield from _all_or_nothing(idioms, *steps)
+
+
+def for_early_start(finding: Finding, part: ActorPart, once: RequestRun, task: EarlyTask) -> Iterator[Remedy]:
+    if idioms := _idioms(finding, part, once):
+        yield from _all_or_nothing(idioms, Step(task.steps - 1, task.stack), Step.of(unseen_writes(task, once)[-1]))
+
+
+def _idioms(finding: Finding, part: ActorPart, alone: RequestRun) -> Idioms | None:
+    """Return those for the function of a finding. A view that has inherited all of its methods has none."""
+    location = finding.diagnostic.location
+    sites = (site for action in alone.execution.actions if action.request for site in action.request.stack)
+    site = next((each for each in sites if location and location_of(each).is_in_function_of(location)), None)
+    function = Function.at(site) if site else None
+    return _IDIOMS[part.replayer.recording.orm](function, alone) if function else None
+
+
+def _all_or_nothing(idioms: Idioms, first: Step, last: Step) -> Iterator[Remedy]:
+    earlier = [each for each in idioms.alone.statements if each.began < first.index]
+    is_open = last.statement and any(each.committed == last.statement.committed for each in earlier)
+    transaction = () if is_open else idioms.transaction(first, last)
+    if transaction is not None and first.statement is None:
+        yield from ((*transaction, deferral) for deferral in idioms.deferrals(first.stack))
+    elif transaction and last.statement:
+        yield transaction
+
+
+def _sorted_loops(lock: CallStack) -> Iterator[Remedy]:
+    """Yield the edits that sort the loops in which a lock is taken."""
+    for site in application_sites(lock):
+        function = Function.at(site)
+        if function is None:
+            continue
+        for node in (each for inner in function.nodes_at(site.line) for each in function.ancestors(inner)):
+            loop = getattr(node, "generators", [node])[0]
+            if isinstance(loop, ast.For | ast.comprehension):
+                splices = function.prepend(loop.iter, "sorted("), function.append(loop.iter, ")")
+                yield (function.edit(loop.iter.lineno, f"loop over `sorted({abbreviated(loop.iter)})`", *splices),)
+
+
+def _constraints(race: HarmfulRace, read: Statement) -> Iterator[Remedy]:
+    """Yield a constraint on the columns by which a request has looked for a row in vain, if it has only equations."""
+    condition = _CONDITION.search(_STRING.sub("''", read.request.text))
+    if condition is None or read.response.summary != "0 rows" or len(read.effects.tables) != 1:
+        return
+    (table,) = read.effects.tables
+    equations = [_EQUATION.fullmatch(each) for each in condition[1].split(" AND ")]
+    if all(equations) and table in inserted_tables(race.harm.extra):
+        yield (UniqueConstraint(table, tuple(sorted({each[1] for each in equations if each}))),)
+
+
+def _variables(idioms: Idioms, part: ActorPart) -> Variables:
+    testbed, function = idioms.alone.testbed, idioms.function
+    run = idioms.alone  # it has no variables
+    with testbed.ignoring_obstacle([part]):
+        run = testbed.run(replace(part, watched=FunctionName(function.path, function.name)))
+    return run.results[0].variables
+
+
+def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator[Remedy]:
+    """Yield a lock on the rows that were read, and then on each of their parents, with its transaction."""
+    read, catalog = window.read, window.alone.testbed.seed.catalog
+    transaction = idioms.transaction(Step.of(read), window.act)
+    if transaction is None:
+        return
+    if transaction and is_lock(read):
+        yield transaction
+    tables = sorted(read.effects.tables & catalog.tables.keys())
+    updated = {region.name for each in window.alone.statements for region in each.effects.updates}
+    sought = {column for region in read.effects.regions for column, _ in region.where}
+    keys = [key for table in tables for key in catalog.tables[table].foreign_keys]
+    parents = [key.parent for key in keys if not sought.isdisjoint(key.columns)]
+    # A lock on the rows that exist does not keep out a new one.
+    own = [table for table in tables if table in updated or table not in inserted_tables(window.alone.changes)]
+    for table in sorted(dict.fromkeys([*own, *parents]), key=lambda table: table not in updated):
+        yield from _locking_reads(idioms, window, table)
+        for lock in _instance_locks(idioms, window, variables, table, reloads=table in tables):
+            yield (*transaction, idioms.with_fallback(lock))
+
+
+def _locking_reads(idioms: Idioms, window: ReadWindow, table: str) -> Iterator[Remedy]:
+    """Yield the ways to make the stale read lock, or the last read of a parent, if the function itself makes it."""
+    function = idioms.function
+    earlier = [each for each in window.alone.statements if each.began <= window.read.began]
+    read = next((each for each in reversed(earlier) if table in each.effects.tables), None)
+    if read is None or read.effects.writes or is_lock(read):
+        return
+    line = function.line_in(application_sites(read.request.stack)[:1])
+    transaction = idioms.transaction(Step.of(read), window.act)
+    if line is not None and transaction is not None:
+        edits = (idioms.locking_read(node, read) for node in function.nodes_at(line))
+        yield from ((*transaction, idioms.with_fallback(edit)) for edit in edits if edit)
+
+
+def _instance_locks(
+    idioms: Idioms, window: ReadWindow, variables: Variables, table: str, *, reloads: bool
+) -> Iterator[SourceEdit]:
+    """Yield a lock for each variable with a row of the table, at the first statement of the window that has it."""
+    function = idioms.function
+    reading, acting = (
+        function.statement_at(function.line_in(s)) for s in (window.read.request.stack, window.act.stack)
+    )
+    statements = {each: variables[line] for line in reversed(list(variables)) if (each := function.statement_at(line))}
+    order = dict.fromkeys(filter(None, map(function.statement_at, variables)))
+    seen: set[str] = set()
+    for statement in dropwhile(lambda each: reading not in (None, each), order):
+        replaced = _targets(statement) if statement is reading else ()
+        for variable in statements[statement]:
+            if variable.table == table and variable.name not in (*seen, *replaced):
+                seen.add(variable.name)
+                yield _instance_lock(idioms, statement, variable, reloads=reloads)
+        if statement is acting or not reloads:  # after the read, only a reload can help
+            return
+
+
+def _instance_lock(idioms: Idioms, statement: ast.stmt, variable: Variable, *, reloads: bool) -> SourceEdit:
+    function = idioms.function
+    lines, imports = idioms.lock(variable, reloads=reloads)
+    code = "; ".join(lines)
+    if function.may_be_none(variable.name):
+        lines = [f"if {variable.name}:", *(f"    {line}" for line in lines)]
+        code = f"{lines[0]} {code}"
+    splice = function.insert_before(statement, *lines)
+    caveats = (f"reloading `{variable.name}` discards any unsaved changes that it has",) if reloads else ()
+    return function.edit(statement.lineno, f"insert `{code}` above this line", *imports, splice, caveats=caveats)
+
+
+def _targets(statement: ast.stmt) -> Sequence[str]:
+    return [ast.unparse(each) for each in statement.targets] if isinstance(statement, ast.Assign) else []

@@ -1,0 +1,87 @@
+"""Makes a checkpoint run edited source, without a change to any file.
+
+The edited text is compiled, so a replay does what the project would do with that text. Each function object gets the
+new code in place, since routers, decorators and queues hold references to it.
+
+Invariants
+----------
+- A function gets new code only if its file compiles to exactly the code that it has.
+- The new code has the former line numbers, so that its stacks still match the files.
+"""
+
+import ast
+import gc
+from collections.abc import Iterable, Iterator
+from importlib.machinery import SourceFileLoader
+from types import CodeType, FunctionType
+
+from fencepost.program.attributes import patch_permanently
+from fencepost.web.data.edits import Edit, EditedFile, edited_files
+from fencepost.web.data.obstacles import NotExamined
+
+
+def apply_edits(edits: Iterable[Edit]) -> None:
+    """Edit the modules that are loaded, and those that a replay will import."""
+    modules = {file.path: _edit_functions(file) for file in edited_files(edits)}
+    get_code = SourceFileLoader.get_code
+
+    def get_edited_code(loader: SourceFileLoader, name: str) -> CodeType | None:
+        return modules.get(loader.path) or get_code(loader, name)
+
+    if modules:
+        patch_permanently(SourceFileLoader, "get_code", get_edited_code)
+
+
+def _edit_functions(file: EditedFile) -> CodeType:
+    """Replace the code of the functions that exist already, and return that of the whole module."""
+    before, after = ast.parse(file.before), ast.parse(file.after)
+    _inline_new_decorators(before, after)
+    _renumber(after, file.origins)
+    known = set(map(ast.dump, before.body))
+    imports = [each for each in after.body if isinstance(each, ast.ImportFrom) and ast.dump(each) not in known]
+    module = _compile(after.body, file)
+    new_code = dict(zip(_edited_within(_compile(before.body, file), file), _edited_within(module, file), strict=True))
+    gc.unfreeze()  # frozen objects would not be found
+    for function in gc.get_objects():
+        if type(function) is FunctionType and _is_edited(function.__code__, file):
+            if function.__code__ not in new_code:
+                raise NotExamined(f"runs code of {function.__qualname__} that differs from its source")
+            exec(_compile(imports, file), function.__globals__)  # noqa: S102 - the imports of the edits
+            patch_permanently(function, "__code__", new_code[function.__code__])
+    return module
+
+
+def _compile(statements: Iterable[ast.stmt], file: EditedFile) -> CodeType:
+    return compile(ast.Module(list(statements), []), file.path, "exec", dont_inherit=True)
+
+
+def _edited_within(code: CodeType, file: EditedFile) -> Iterator[CodeType]:
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType) and _is_edited(constant, file):
+            yield constant
+        if isinstance(constant, CodeType):
+            yield from _edited_within(constant, file)
+
+
+def _is_edited(code: CodeType, file: EditedFile) -> bool:
+    """Return whether this is an edited function, or defines one."""
+    prefix = f"{code.co_qualname}."
+    return code.co_filename == file.path and any(f"{name}.".startswith(prefix) for name in file.functions)
+
+
+def _inline_new_decorators(before: ast.AST, after: ast.AST) -> None:
+    """Turn a new innermost ``@manager`` into ``with manager():``, which is how a ``ContextDecorator`` is defined."""
+    functions = ([each for each in ast.walk(tree) if isinstance(each, ast.FunctionDef)] for tree in (before, after))
+    for old, new in zip(*functions, strict=True):
+        if len(new.decorator_list) > len(old.decorator_list):
+            manager = ast.Call(new.decorator_list.pop(), [], [])
+            new.body = [ast.With([ast.withitem(manager)], new.body)]
+    ast.fix_missing_locations(after)
+
+
+def _renumber(tree: ast.AST, origins: list[int]) -> None:
+    for node in ast.walk(tree):
+        place = vars(node)
+        if "lineno" in place:
+            place.update({name: origins[place[name] - 1] for name in ("lineno", "end_lineno")})
+            place.update(col_offset=0, end_col_offset=0)

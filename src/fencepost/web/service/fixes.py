@@ -1,0 +1,251 @@
+"""Searches for a fix of each error, once all other jobs have ended.
+
+Each error comes with a few remedies. One is tried by repeating every job that runs an edited function, so a trial has
+the usual scenarios, search and oracle. It passes if the serial runs are as before, the error is gone, and no other
+one is new. If another one is new, the remedies of that one are added in turn: a transaction may need its mail to be
+deferred, and a lock may need the other request to take it, too.
+
+Invariants
+----------
+- Each trial includes all earlier fixes, so the fixes of a run have passed together.
+- Which jobs are kept and in which order they are tried depends on no timing.
+- Each kept job has forks of the test process, so their number is bounded. A fix names the others that it affects.
+"""
+
+from collections.abc import Generator, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TypeVar
+
+from fencepost.schedules.executions import Refusal
+from fencepost.web.data.channel import Channel
+from fencepost.web.data.edits import Edit, Remedy, SourceEdit
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
+from fencepost.web.data.jobs import Job, JobState
+from fencepost.web.data.results import Competition, Fix, Fixes, Rejection
+from fencepost.web.data.trials import Bug, Trial
+from fencepost.web.replay.checkpoint import branch_of
+
+MAX_KEPT_JOBS = 64
+MAX_ATTEMPTS = 6
+"""How many remedies are tried for one error."""
+
+_T = TypeVar("_T")
+_Trials = Generator[tuple[Job, list[Channel]], JobState, _T]
+"""A search that yields each job to run, with its checkpoints, and is sent its final state."""
+
+
+@dataclass(eq=False)
+class _Case:
+    """A job that has ended, and what it takes to repeat it."""
+
+    job: Job
+    checkpoints: Sequence[Channel]
+    state: JobState
+    errors: list[Finding] = field(init=False)
+    """Its findings with a consequence that no fix has removed yet."""
+    failed: dict[frozenset[Edit], JobState] = field(default_factory=dict)
+    """The trials with an objection. The errors of one function tend to have the same remedies."""
+
+    def __post_init__(self) -> None:
+        self.errors = [each for each in self.state.results.findings if each.has_consequence]
+
+    @property
+    def priority(self) -> tuple[bool, bool, list[tuple[str, str, int]]]:
+        requests = [(each.test, each.endpoint, each.ordinal) for each in self.job.requests]
+        return not self.errors, self.job.is_pair, requests
+
+    def has(self, bug: Bug) -> bool:
+        return bug in map(Bug.of, self.errors)
+
+    def repeat(self, trial: Trial) -> _Trials[JobState]:
+        known = self.failed.get(frozenset(trial.edits))
+        if known and trial.objections(known.results.findings):
+            return known
+        # A feature of its own keeps it from counting as redundant.
+        job = replace(self.job, trial=trial, features=frozenset({object()}))
+        state = yield job, [branch_of(each) for each in self.checkpoints]
+        if trial.objections(state.results.findings):
+            self.failed[frozenset(trial.edits)] = state
+        return state
+
+
+_Passed = dict[_Case, JobState]
+
+
+class FixSearch:
+    """Keeps the jobs that have ended, and then hands out one trial at a time."""
+
+    def __init__(self) -> None:
+        self.fixes = Fixes()
+        self._cases: list[_Case] = []
+        self._trials: _Trials[None] | None = None
+        self._latest = JobState()
+
+    def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
+        """Take over the checkpoints of a job, or take note of the result of a trial."""
+        if job.trial:
+            self._latest = state
+            return
+        case = _Case(job, checkpoints, state)
+        if state.conduct.behaviors:
+            self._cases.append(case)
+            self._cases.sort(key=lambda each: each.priority)
+        for surplus in self._cases[MAX_KEPT_JOBS:] if case in self._cases else [case]:
+            for checkpoint in surplus.checkpoints:
+                checkpoint.close()
+            surplus.checkpoints = ()
+
+    def next_trial(self, findings: Sequence[Finding]) -> tuple[Job, list[Channel]] | None:
+        """Return the next job to run, with its checkpoints. ``findings`` are those that will be reported."""
+        try:
+            if self._trials is None:
+                self._trials = self._search([each for each in findings if each.is_harmful])
+                return next(self._trials)
+            return self._trials.send(self._latest)
+        except StopIteration:
+            return None
+
+    def _search(self, reported: list[Finding]) -> _Trials[None]:
+        for bug in dict.fromkeys(map(Bug.of, sorted(reported, key=_turn))):
+            cases = [case for case in self._cases if case.has(bug)]
+            if cases and all(case.checkpoints for case in cases):
+                errors = [each for case in cases for each in case.errors if Bug.of(each) == bug]
+                yield from self._fix(bug, [remedy for error in errors for remedy in error.remedies])
+
+    def _fix(self, bug: Bug, remedies: list[Remedy]) -> _Trials[None]:
+        """Search depth first. A remedy that brings a new exception is adopted only if no other one passes."""
+        tried: list[Remedy] = []
+        rejections: list[Rejection] = []
+        best: tuple[Fix, _Passed] | None = None
+        while remedies and len(tried) < MAX_ATTEMPTS and (best is None or best[0].exceptions):
+            remedy = tuple(edit for edit in dict.fromkeys(remedies.pop(0)) if edit not in self.fixes.edits)
+            if not remedy or set(remedy) in map(set, tried):
+                continue
+            tried.append(remedy)
+            result = yield from self._attempt(bug, remedy)
+            if isinstance(result, Rejection):
+                successors = _successors(result, rejections)
+                has_helped = result.error is not None and Bug.of(result.error) != bug
+                remedies = successors + remedies if has_helped else remedies + successors
+                rejections.append(result)
+                continue
+            fix = self._describe(remedy, result)
+            if best is None or not fix.exceptions:
+                best = fix, result
+        self.fixes = replace(self.fixes, rejected={**self.fixes.rejected, bug: rejections})
+        if best is not None:
+            self._adopt(*best)
+
+    def _attempt(self, bug: Bug, remedy: Remedy) -> _Trials[_Passed | Rejection]:
+        cases = [case for case in self._cases if case.checkpoints and (case.has(bug) or _affects(remedy, case))]
+        cases.sort(key=lambda case: (not case.failed, not case.has(bug)))  # the likeliest to object go first
+        passed: _Passed = {}
+        for case in cases:
+            trial = Trial(self.fixes.edits + remedy, frozenset(map(Bug.of, case.errors)) - {bug})
+            state = yield from case.repeat(trial)
+            if reason := _difference(case.state, state):
+                return Rejection(remedy, f"{case.job.endpoint} {reason}")
+            findings = state.results.findings
+            if objections := trial.objections(findings):
+                is_same = Bug.of(objections[0]) == bug
+                reason = "the error remains" if is_same else objections[0].diagnostic.message
+                return Rejection(remedy, reason, objections[0])
+            if any(_may_remain(error, state) for error in case.errors if Bug.of(error) == bug):
+                return Rejection(remedy, "the outcome is still wrong, or its scenario no longer runs")
+            passed[case] = state
+            for pair in self._new_pairs(case, state):
+                before = yield from pair.repeat(Trial(self.fixes.edits))
+                if before.is_examined:
+                    cases.append(_Case(pair.job, pair.checkpoints, before))
+        return passed
+
+    def _new_pairs(self, case: _Case, state: JobState) -> Iterator[_Case]:
+        """Yield the pairs that only the new locks of a request make worth a race."""
+        for other in self._cases:
+            theirs = other.state.footprint
+            if other is case or not other.checkpoints:
+                continue
+            if _lock_conflicts(state.footprint, theirs) - _lock_conflicts(case.state.footprint, theirs):
+                job = Job(requests=[*case.job.requests, *other.job.requests], features=frozenset(), is_from_pool=True)
+                yield _Case(job, [case.checkpoints[0], other.checkpoints[0]], JobState())
+
+    def _describe(self, remedy: Remedy, passed: _Passed) -> Fix:
+        known = {Bug.of(each) for case in (*self._cases, *passed) for each in case.state.results.findings}
+        found = {Bug.of(each): each for state in passed.values() for each in state.results.findings}
+        new = [finding for bug, finding in found.items() if bug not in known]
+        endpoints = [endpoint for state in passed.values() for endpoint in state.results.endpoints.values()]
+        left_out = [case for case in self._cases if case not in passed and _affects(remedy, case)]
+        return Fix(
+            edits=remedy,
+            together_with=tuple(edit for edit in self.fixes.edits if any(_affects((edit,), each) for each in passed)),
+            explorations=[each for endpoint in endpoints for each in endpoint.explorations],
+            exceptions=[each.diagnostic.message for each in new if each.is_exception],
+            notes=[each.diagnostic.message for each in new if not each.is_exception],
+            left_out=sorted({endpoint for case in left_out for endpoint in case.job.pair}),
+        )
+
+    def _adopt(self, fix: Fix, passed: _Passed) -> None:
+        bugs = {Bug.of(error) for case in self._cases for error in case.errors}
+        for case, state in passed.items():
+            case.errors = [error for error in case.errors if _may_remain(error, state)]
+            case.state = state
+        removed = sorted(bug for bug in bugs if not any(case.has(bug) for case in self._cases))
+        self.fixes = replace(self.fixes, found={**self.fixes.found, **dict.fromkeys(removed, fix)})
+
+
+def _turn(error: Finding) -> tuple[bool, bool, bool, Bug]:
+    """Return a sort key. The lock for a request's own race often removes its other errors, too."""
+    return error.is_exception, error.scenario is Scenario.CRASH, error.scenario is Scenario.PAIR, Bug.of(error)
+
+
+def _successors(rejection: Rejection, earlier: Sequence[Rejection]) -> list[Remedy]:
+    """Return the remedies that build on a rejected one, unless a part of it has already failed in the same way."""
+    remedy, error = rejection.edits, rejection.error
+    if error is None or any(set(each.edits) < set(remedy) and each.reason == rejection.reason for each in earlier):
+        return []
+    extended = [remedy + each for each in error.remedies]
+    if error.refusal is not Refusal.DEADLOCK:
+        return extended
+    milder = tuple(edit.milder or edit if isinstance(edit, SourceEdit) else edit for edit in remedy)
+    return extended or [milder]
+
+
+def _affects(remedy: Remedy, case: _Case) -> bool:
+    return any(map(case.state.conduct.is_affected_by, remedy))
+
+
+def _difference(before: JobState, after: JobState) -> str:
+    """Say how a job differs with a remedy even without a race, if it does."""
+    if new := _obstacles(after) - _obstacles(before):
+        return min(new)
+    if not after.conduct.behaviors or not after.conduct.is_like(before.conduct):
+        return "behaves differently even without a race"
+    return ""
+
+
+def _obstacles(state: JobState) -> set[str]:
+    reasons = {f"cannot be raced, because {reason}" for reason in state.results.pairs.unstaged.values()}
+    for endpoint in state.results.endpoints.values():
+        reasons.update(map(str, endpoint.obstacles))
+        early = [each for each in endpoint.skips if each.competition is Competition.EARLY_START]
+        reasons.update(f"cannot be raced, because {each.reason}" for each in early)
+    return reasons
+
+
+def _may_remain(error: Finding, state: JobState) -> bool:
+    """Return whether a trial fails to show that an error is gone. Without its reader, an error is a note."""
+    is_race = error.scenario not in (Scenario.CRASH, Scenario.EARLY_START)
+    if is_race and (error.scenario, error.contention) not in state.conduct.behaviors:
+        return True
+    bug = Bug.of(error)
+    findings = state.results.findings
+    if error.follower_test:
+        notes = [Bug.of(each) for each in findings if not each.is_exception]
+        return any((each.is_crash, each.subject) == (bug.is_crash, bug.subject) for each in notes)
+    return bug in map(Bug.of, findings)
+
+
+def _lock_conflicts(one: Footprint | None, other: Footprint | None) -> set[object]:
+    conflicts = conflicts_between(one, other) if one and other else []
+    return {each for each in conflicts if each.kind in (ConflictKind.LOCK_ORDER, ConflictKind.ROW_ORDER)}

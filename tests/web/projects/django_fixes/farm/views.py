@@ -1,0 +1,89 @@
+"""Each view has a bug for which the obvious remedy is not enough."""
+
+from django.core.mail import send_mail
+from django.db import transaction
+from django.db.models import F
+from django.http import HttpResponse
+from django.shortcuts import get_object_or_404
+from django.urls import path
+
+from farm.models import Archer, Breed, Gate, Guest, Horse, Lease, Plot, Pond, Stable, Trough, Well
+
+
+@transaction.atomic
+def score(request, pk):
+    archer = Archer.objects.select_related("club").get(pk=pk)
+    archer.points += 10
+    archer.save()
+    return HttpResponse()
+
+
+@transaction.atomic
+def move_carp(request, source, target):
+    ponds = {pk: Pond.objects.get(pk=pk) for pk in (source, target)}
+    ponds[source].carp -= 5
+    ponds[target].carp += 5
+    for pk in sorted(ponds):
+        ponds[pk].save()
+    return HttpResponse()
+
+
+def let_plot(request, pk):
+    if not Plot.objects.filter(pk=pk, is_let=False).update(is_let=True):
+        return HttpResponse(status=409)
+    send_mail("The plot is yours", "Bring a spade.", "office@example.com", ["tenant@example.com"])
+    Lease.objects.create(plot_id=pk, rent=60)
+    return HttpResponse()
+
+
+def board(request, pk):
+    stable = get_object_or_404(Stable, pk=pk)
+    if stable.horse_set.count() >= 3:
+        return HttpResponse(status=409)
+    Horse.objects.create(stable=stable)
+    return HttpResponse()
+
+
+def add_breed(request):
+    if Breed.objects.filter(name=request.POST["name"]).exists():
+        return HttpResponse(status=409)
+    Breed.objects.create(name=request.POST["name"])
+    return HttpResponse()
+
+
+@transaction.atomic
+def water(request, pk):
+    """A lock on the well would come before that on the trough, unlike in `drain`."""
+    well = Well.objects.get(pk=pk)
+    Trough.objects.update(liters=F("liters") + 5)
+    well.liters -= 5
+    well.save()
+    return HttpResponse()
+
+
+@transaction.atomic
+def drain(request):
+    Trough.objects.update(liters=F("liters") - 1)
+    Well.objects.select_for_update().first()
+    return HttpResponse()
+
+
+def enter(request, pk):
+    """A transaction would take back the fee of a guest who is turned away."""
+    gate = Gate.objects.get(pk=pk)
+    gate.fees += 2
+    gate.save()
+    get_object_or_404(Guest)
+    return HttpResponse()
+
+
+urlpatterns = [
+    path("score/<int:pk>", score),
+    path("move/<int:source>/<int:target>", move_carp),
+    path("let/<int:pk>", let_plot),
+    path("board/<int:pk>", board),
+    path("breeds", add_breed),
+    path("water/<int:pk>", water),
+    path("drain", drain),
+    path("enter/<int:pk>", enter),
+]

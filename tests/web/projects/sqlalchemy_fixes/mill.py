@@ -1,0 +1,111 @@
+"""Each function has a bug for which the obvious remedy is not enough."""
+
+import smtplib
+
+import flask
+from sqlalchemy import ForeignKey, func, select, update
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, relationship, sessionmaker
+
+Session = sessionmaker()
+app = flask.Flask(__name__)
+
+
+class Base(DeclarativeBase):
+    id: Mapped[int] = mapped_column(primary_key=True)
+    amount: Mapped[int] = mapped_column(default=20)
+
+
+class Farmer(Base):
+    __tablename__ = "farmers"
+
+
+class Sack(Base):
+    __tablename__ = "sacks"
+    farmer_id: Mapped[int | None] = mapped_column(ForeignKey("farmers.id"))
+    farmer: Mapped[Farmer | None] = relationship(lazy="joined")
+
+
+class Cart(Base):
+    __tablename__ = "carts"
+
+
+class Crate(Base):
+    __tablename__ = "crates"
+    cart_id: Mapped[int] = mapped_column(ForeignKey("carts.id"))
+
+
+class Order(Base):
+    __tablename__ = "orders"
+
+
+class Invoice(Base):
+    __tablename__ = "invoices"
+
+
+class Bin(Base):
+    __tablename__ = "bins"
+
+
+class Wheel(Base):
+    __tablename__ = "wheels"
+
+
+class Oven(Base):
+    __tablename__ = "ovens"
+
+
+@app.post("/weigh")
+def weigh():
+    with Session() as session:
+        sack = session.scalars(select(Sack).where(Sack.id == 1)).one()
+        sack.amount += 5
+        session.commit()
+    return ""
+
+
+@app.post("/load")
+def load():
+    with Session() as session:
+        cart = session.get(Cart, 1)
+        if session.scalar(select(func.count()).where(Crate.cart_id == cart.id)) >= 3:
+            return "", 409
+        session.add(Crate(cart_id=cart.id))
+        session.commit()
+    return ""
+
+
+@app.post("/bill")
+def bill():
+    with Session() as session:
+        if not session.execute(update(Order).where(Order.amount > 0).values(amount=0)).rowcount:
+            return "", 409
+        session.commit()
+        smtplib.SMTP().sendmail("mill@example.com", ["ada@example.com"], "Your invoice")
+        session.add(Invoice(amount=60))
+        session.commit()
+    return ""
+
+
+def save(session):
+    session.commit()
+
+
+@app.post("/turn")
+def turn():
+    """The commit that would release a lock is in a helper, which others may need as it is."""
+    with Session() as session:
+        amount = session.query(Wheel).one().amount
+        save(session)
+        session.query(Wheel).update({"amount": amount + 1})
+        save(session)
+    return ""
+
+
+def pour(target):
+    target.amount += 5
+    Session.object_session(target).commit()
+
+
+async def heat(session, oven):
+    oven.amount += 5
+    await session.commit()

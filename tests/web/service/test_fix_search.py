@@ -1,0 +1,75 @@
+"""What the search for fixes concludes from its trials."""
+
+from collections import Counter
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from fencepost.findings.kinds import Symptom
+from fencepost.web.data.edits import UniqueConstraint
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.jobs import Job, JobState
+from fencepost.web.data.results import Results
+from fencepost.web.data.rules import Rule
+from fencepost.web.data.trials import Behavior, Conduct
+from fencepost.web.service import fixes
+
+pytestmark = pytest.mark.unit
+
+
+def finding(rule=Rule.HARM, subject="seats"):
+    return Finding(
+        symptom=Symptom.DUPLICATE_ROWS,
+        scenario=Scenario.DOUBLE_SUBMIT,
+        subject=subject,
+        affects=frozenset({subject}),
+        rule=rule,
+        endpoints=["POST /book"],
+        test="test",
+        diagnostic=SimpleNamespace(location=None, message=subject),
+        schedule=(),
+        remedies=[(UniqueConstraint("seats", ("number",)),)],
+    )
+
+
+def state(*findings, status="200", word="booked", scenario=Scenario.DOUBLE_SUBMIT):
+    behavior = Behavior([Counter([status])], (frozenset({word, object()}), frozenset({word, object()})))
+    return JobState(Results(findings=list(findings)), conduct=Conduct({(scenario, ""): behavior}, tables={"seats"}))
+
+
+def job(endpoint):
+    return Job(requests=[SimpleNamespace(test="test", endpoint=endpoint, ordinal=1)], features=frozenset())
+
+
+def fix_after(search, result):
+    search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
+    while trial := search.next_trial([finding()]):
+        trial[1][0].close()
+        search.note_end(trial[0], (), result)
+    return search.fixes.of(finding())
+
+
+@pytest.mark.parametrize(
+    "result",
+    [
+        pytest.param(state(status="409"), id="another status"),
+        pytest.param(state(word="sorry"), id="another body"),
+        pytest.param(state(finding()), id="the same error"),
+        pytest.param(state(finding(Rule.NO_EVIDENCE)), id="the error as a note"),
+        pytest.param(state(finding(subject="bills")), id="another error"),
+        pytest.param(state(scenario=Scenario.TWO_USERS), id="only another scenario"),
+        pytest.param(JobState(), id="nothing"),
+    ],
+)
+def test_a_remedy_is_no_fix_if_its_trial_has(result):
+    assert fix_after(fixes.FixSearch(), result) is None
+
+
+def test_a_fix_names_its_new_notes_and_the_jobs_that_were_not_kept(monkeypatch):
+    monkeypatch.setattr(fixes, "MAX_KEPT_JOBS", 1)
+    search, checkpoint = fixes.FixSearch(), mock.Mock()
+    search.note_end(job("POST /add"), [checkpoint], state())
+    fix = fix_after(search, state(finding(Rule.NO_EVIDENCE, "bills")))
+    assert (fix.notes, fix.left_out) == (["bills"], ["POST /add"])
+    checkpoint.close.assert_called_once()

@@ -1,0 +1,66 @@
+"""``--fencepost-try-fixes``: once its diff is applied, exactly the errors with a fix are gone."""
+
+import subprocess
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+
+def errors_of(outcome):
+    return {each["location"]["function"]: each for each in reversed(outcome.report["findings"]) if each["harmful"]}
+
+
+def fix_of(error):
+    return "; ".join(edit["instruction"] for edit in error["fix"]["edits"])
+
+
+def rejections_of(error):
+    return "; ".join(each["reason"] for each in error["rejected_fixes"])
+
+
+def run_with_fixes(project):
+    subprocess.run(["git", "apply", "results/fixes.diff"], cwd=project.directory, check=True)  # noqa: S607 - any Git
+    return project.run()
+
+
+def test_django(project):
+    farm = project("django_fixes")
+    before = farm.run("--fencepost-try-fixes")
+    errors = errors_of(before)
+    assert before.exit_status == 1
+    assert 'select_for_update(of=["self"])' in fix_of(errors["score"])
+    assert "sorted((source, target))" in fix_of(errors["move_carp"])
+    assert "on_commit(partial(send_mail" in fix_of(errors["let_plot"])
+    assert "after `Stable`" in fix_of(errors["board"])
+    assert "after `hives`" in fix_of(errors["harvest"])
+    assert "self.refresh_from_db()" in fix_of(errors["Silo.fill"])
+    assert "farm_breed (name)" in fix_of(errors["add_breed"])
+    assert "IntegrityError" in errors["add_breed"]["fix"]["exceptions"][0]
+    assert "deadlock" in rejections_of(errors["water"])
+    assert "POST /enter/<int:pk> changes no rows" in rejections_of(errors["enter"])
+    for text in (before.summary, (farm.directory / "results/web.html").read_text()):
+        assert "show neither this error nor a new one" in text
+        assert "also handle this exception" in text
+        assert "no remedy has worked" in text
+
+    after = run_with_fixes(farm)
+    assert errors_of(after).keys() == {"add_breed", "water", "enter"}  # a constraint is not in the diff
+    assert "fix" not in errors_of(after)["water"]
+    assert after.examined == before.examined
+
+
+def test_sqlalchemy(project):
+    mill = project("sqlalchemy_fixes")
+    before = mill.run("--fencepost-try-fixes")
+    errors = errors_of(before)
+    assert "with_for_update(of=Sack)" in fix_of(errors["weigh"])
+    assert "with_for_update=True, populate_existing=True" in fix_of(errors["load"])
+    assert "`flush()`; move" in fix_of(errors["bill"])
+    assert "object_session(target).refresh(target" in fix_of(errors["pour"])
+    assert "await session.refresh(oven" in fix_of(errors["heat"])
+    assert errors["turn"]["fix"] is None
+
+    after = run_with_fixes(mill)
+    assert errors_of(after).keys() == {"turn"}
+    assert after.examined == before.examined
