@@ -42,11 +42,16 @@ def job(endpoint):
     return Job(requests=[SimpleNamespace(test="test", endpoint=endpoint, ordinal=1)], features=frozenset())
 
 
+def end_trials(search, batch, result):
+    for trial, (branch,) in batch:
+        branch.close()
+        search.note_end(trial, (), result)
+
+
 def fix_after(search, result):
     search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
-    while trial := search.next_trial([finding()]):
-        trial[1][0].close()
-        search.note_end(trial[0], (), result)
+    while batch := search.next_batch([finding()]):
+        end_trials(search, batch, result)
     return search.fixes.of(finding())
 
 
@@ -73,3 +78,17 @@ def test_a_fix_names_its_new_notes_and_the_jobs_that_were_not_kept(monkeypatch):
     fix = fix_after(search, state(finding(Rule.NO_EVIDENCE, "bills")))
     assert (fix.notes, fix.left_out) == (["bills"], ["POST /add"])
     checkpoint.close.assert_called_once()
+
+
+def test_batches_double_and_their_first_objection_counts_whichever_ends_first():
+    search = fixes.FixSearch()
+    search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
+    for letter in "abcdefghij":
+        search.note_end(job(f"POST /{letter}"), [mock.Mock()], state())
+    sizes = []
+    while batch := search.next_batch([finding()]):
+        sizes.append(len(batch))
+        end_trials(search, reversed(batch), state(status="409" if len(sizes) == 3 else "200"))
+    ((rejection,),) = search.fixes.rejected.values()
+    assert sizes == [1, 2, 4]
+    assert rejection.reason == "POST /c behaves differently even without a race"

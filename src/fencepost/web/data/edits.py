@@ -79,7 +79,8 @@ def _edited_file(path: str, edits: list[SourceEdit]) -> EditedFile:
     origins = list(range(1, len(lines_of(before)) + 1))
     splices = dict.fromkeys(splice for edit in edits for splice in edit.splices)  # several may add the same import
     for start, end, text in sorted(splices, key=lambda splice: (splice.start, splice.end))[::-1]:
-        first, last = before.count("\n", 0, start), before.count("\n", 0, end)
+        first = before.count("\n", 0, start)
+        last = before.count("\n", 0, end)
         after = after[:start] + text.replace("\n", newline) + after[end:]
         origins[first:last] = [first + 1] * text.count("\n")
     return EditedFile(path, before, after, origins, frozenset(edit.site.function for edit in edits))

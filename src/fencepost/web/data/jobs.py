@@ -142,6 +142,14 @@ class Await:
     timeout_s: float
 
 
+@dataclass(frozen=True)
+class FixProgress:
+    """The function for which fixes are being tried, and the share of the errors that have had their turn."""
+
+    function: str
+    fraction: float
+
+
 @dataclass(frozen=True, kw_only=True)
 class BacklogStatus:
     """The progress of the examination, in reply to ``Await``."""
@@ -154,7 +162,7 @@ class BacklogStatus:
     begun: int
     """How many of the jobs have had their first stage."""
     finished: int
-    is_trying_fixes: bool = False
+    fixing: FixProgress | None = None
 
 
 @dataclass(frozen=True)

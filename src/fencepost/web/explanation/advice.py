@@ -112,7 +112,8 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
 
 
 def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstances:
-    read, alone = window.read, window.alone
+    read = window.read
+    alone = window.alone
     has_transaction = _is_in_transaction(read, alone) and read.committed >= window.act.index
     earlier = [each for each in alone.statements if each.began < read.began and not each.effects.writes]
     rows = {

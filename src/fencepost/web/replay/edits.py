@@ -34,7 +34,8 @@ def apply_edits(edits: Iterable[Edit]) -> None:
 
 def _edit_functions(file: EditedFile) -> CodeType:
     """Replace the code of the functions that exist already, and return that of the whole module."""
-    before, after = ast.parse(file.before), ast.parse(file.after)
+    before = ast.parse(file.before)
+    after = ast.parse(file.after)
     _inline_new_decorators(before, after)
     _renumber(after, file.origins)
     known = set(map(ast.dump, before.body))

@@ -114,10 +114,11 @@ class Monitor:
             text += f", and {status.begun - status.finished} in part"
         if not status.begun:
             text += "; the first needs a copy of the database"
-        if status.is_trying_fixes:
-            text = "fencepost: trying fixes"
-        text += f" ({elapsed_s:.0f} s)"
         fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
+        if status.fixing:
+            fraction = status.fixing.fraction
+            text = f"fencepost: trying fixes for {one_line(status.fixing.function)}, {fraction:.0%} done"
+        text += f" ({elapsed_s:.0f} s)"
         with self._terminal:
             self._display.show_progress(Progress(text, fraction, self._found))
 

@@ -11,7 +11,7 @@ Invariants
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
 - Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
-- The trials of fixes are jobs, too. They come last, one at a time, and add nothing to the findings or the coverage.
+- The trials of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
 - Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
 - From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
 """
@@ -199,7 +199,7 @@ class Backlog:
                 jobs=len(self._closed) + len(jobs),
                 begun=len(self._closed) + sum(each.stages > 0 for each in jobs),
                 finished=len(self._closed),
-                is_trying_fixes=any(each.job.trial for each in self._open),
+                fixing=self._fix_search.progress if self._fix_search else None,
             )
 
     def results(self) -> Results:
@@ -242,7 +242,7 @@ class Backlog:
         if self._wait_budget.has_run_out:
             self._make_room()
         else:
-            self._plan_trial()
+            self._plan_trials()
         assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
         self._changed.notify_all()
 
@@ -271,10 +271,10 @@ class Backlog:
             if is_final or not notes:
                 open_job.review = self._readers.review_of(notes, open_job.job.requests[0])
 
-    def _plan_trial(self) -> None:
-        is_idle = self._have_tests_ended and not self._open
-        if self._fix_search and is_idle and (trial := self._fix_search.next_trial(self.results().findings)):
-            self._open_job(*trial)
+    def _plan_trials(self) -> None:
+        if self._fix_search and self._have_tests_ended and not self._open:
+            for job, checkpoints in self._fix_search.next_batch(self.results().findings):
+                self._open_job(job, checkpoints)
 
     def _need_for(self, open_job: OpenJob) -> Need:
         return self._deduplicator.need_for(open_job.number, open_job.job.features)

@@ -8,7 +8,9 @@ deferred, and a lock may need the other request to take it, too.
 Invariants
 ----------
 - Each trial includes all earlier fixes, so the fixes of a run have passed together.
-- Which jobs are kept and in which order they are tried depends on no timing.
+- Which jobs are kept and in which order they are judged depends on no timing, nor on the number of examiners.
+- The trials of a remedy run in batches that double in size. So a remedy that passes uses all examiners, and one that
+  fails wastes at most half of its trials.
 - Each kept job has forks of the test process, so their number is bounded. A fix names the others that it affects.
 """
 
@@ -21,7 +23,7 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.edits import Edit, Remedy, SourceEdit
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
-from fencepost.web.data.jobs import Job, JobState
+from fencepost.web.data.jobs import Features, FixProgress, Job, JobState
 from fencepost.web.data.results import Competition, Fix, Fixes, Rejection
 from fencepost.web.data.trials import Bug, Trial
 from fencepost.web.replay.checkpoint import branch_of
@@ -31,8 +33,10 @@ MAX_ATTEMPTS = 6
 """How many remedies are tried for one error."""
 
 _T = TypeVar("_T")
-_Trials = Generator[tuple[Job, list[Channel]], JobState, _T]
-"""A search that yields each job to run, with its checkpoints, and is sent its final state."""
+Batch = list[tuple[Job, list[Channel]]]
+"""Trials that may run at the same time, each with its checkpoints."""
+_Trials = Generator[Batch, None, _T]
+"""A search that yields each batch, and goes on once that has ended."""
 
 
 @dataclass(eq=False)
@@ -58,56 +62,53 @@ class _Case:
     def has(self, bug: Bug) -> bool:
         return bug in map(Bug.of, self.errors)
 
-    def repeat(self, trial: Trial) -> _Trials[JobState]:
-        known = self.failed.get(frozenset(trial.edits))
-        if known and trial.objections(known.results.findings):
-            return known
-        # A feature of its own keeps it from counting as redundant.
-        job = replace(self.job, trial=trial, features=frozenset({object()}))
-        state = yield job, [branch_of(each) for each in self.checkpoints]
-        if trial.objections(state.results.findings):
-            self.failed[frozenset(trial.edits)] = state
-        return state
+    def release(self) -> None:
+        for checkpoint in self.checkpoints:
+            checkpoint.close()
+        self.checkpoints = ()
+
+    def known_failure(self, trial: Trial) -> JobState | None:
+        state = self.failed.get(frozenset(trial.edits))
+        return state if state and trial.objections(state.results.findings) else None
 
 
 _Passed = dict[_Case, JobState]
 
 
 class FixSearch:
-    """Keeps the jobs that have ended, and then hands out one trial at a time."""
+    """Keeps the jobs that have ended, and then hands out their trials."""
 
     def __init__(self) -> None:
         self.fixes = Fixes()
+        self.progress: FixProgress | None = None
         self._cases: list[_Case] = []
         self._trials: _Trials[None] | None = None
-        self._latest = JobState()
+        self._ended: dict[Features, JobState] = {}
 
     def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
         """Take over the checkpoints of a job, or take note of the result of a trial."""
         if job.trial:
-            self._latest = state
+            self._ended[job.features] = state
             return
         case = _Case(job, checkpoints, state)
-        if state.conduct.behaviors:
-            self._cases.append(case)
-            self._cases.sort(key=lambda each: each.priority)
-        for surplus in self._cases[MAX_KEPT_JOBS:] if case in self._cases else [case]:
-            for checkpoint in surplus.checkpoints:
-                checkpoint.close()
-            surplus.checkpoints = ()
+        if not state.conduct.behaviors:  # a trial would have nothing to be compared with
+            case.release()
+            return
+        self._cases.append(case)
+        self._cases.sort(key=lambda each: each.priority)
+        for surplus in self._cases[MAX_KEPT_JOBS:]:
+            surplus.release()
 
-    def next_trial(self, findings: Sequence[Finding]) -> tuple[Job, list[Channel]] | None:
-        """Return the next job to run, with its checkpoints. ``findings`` are those that will be reported."""
-        try:
-            if self._trials is None:
-                self._trials = self._search([each for each in findings if each.is_harmful])
-                return next(self._trials)
-            return self._trials.send(self._latest)
-        except StopIteration:
-            return None
+    def next_batch(self, findings: Sequence[Finding]) -> Batch:
+        """Return the next trials, if any are left. ``findings`` are those that will be reported."""
+        if self._trials is None:
+            self._trials = self._search([each for each in findings if each.is_harmful])
+        return next(self._trials, [])
 
     def _search(self, reported: list[Finding]) -> _Trials[None]:
-        for bug in dict.fromkeys(map(Bug.of, sorted(reported, key=_turn))):
+        bugs = dict.fromkeys(map(Bug.of, sorted(reported, key=_turn)))
+        for number, bug in enumerate(bugs):
+            self.progress = FixProgress(bug.place[1], number / len(bugs))
             cases = [case for case in self._cases if case.has(bug)]
             if cases and all(case.checkpoints for case in cases):
                 errors = [each for case in cases for each in case.errors if Bug.of(each) == bug]
@@ -141,24 +142,35 @@ class FixSearch:
         cases = [case for case in self._cases if case.checkpoints and (case.has(bug) or _affects(remedy, case))]
         cases.sort(key=lambda case: (not case.failed, not case.has(bug)))  # the likeliest to object go first
         passed: _Passed = {}
-        for case in cases:
-            trial = Trial(self.fixes.edits + remedy, frozenset(map(Bug.of, case.errors)) - {bug})
-            state = yield from case.repeat(trial)
-            if reason := _difference(case.state, state):
-                return Rejection(remedy, f"{case.job.endpoint} {reason}")
-            findings = state.results.findings
-            if objections := trial.objections(findings):
-                is_same = Bug.of(objections[0]) == bug
-                reason = "the error remains" if is_same else objections[0].diagnostic.message
-                return Rejection(remedy, reason, objections[0])
-            if any(_may_remain(error, state) for error in case.errors if Bug.of(error) == bug):
-                return Rejection(remedy, "the outcome is still wrong, or its scenario no longer runs")
-            passed[case] = state
-            for pair in self._new_pairs(case, state):
-                before = yield from pair.repeat(Trial(self.fixes.edits))
-                if before.is_examined:
-                    cases.append(_Case(pair.job, pair.checkpoints, before))
+        edits = self.fixes.edits + remedy
+        while batch := cases[len(passed) : 2 * len(passed) + 1]:
+            trials = {case: Trial(edits, frozenset(map(Bug.of, case.errors)) - {bug}) for case in batch}
+            states = yield from self._repeat(trials)
+            for case, trial in trials.items():
+                if rejection := _rejection(bug, remedy, trial, case, states[case]):
+                    return rejection
+                passed[case] = states[case]
+
+            pairs = [pair for case in batch for pair in self._new_pairs(case, states[case])]
+            before = yield from self._repeat(dict.fromkeys(pairs, Trial(self.fixes.edits)))
+            cases += [_Case(pair.job, pair.checkpoints, before[pair]) for pair in pairs if before[pair].is_examined]
         return passed
+
+    def _repeat(self, trials: dict[_Case, Trial]) -> _Trials[dict[_Case, JobState]]:
+        states = {}
+        jobs = {}
+        for case, trial in trials.items():
+            if known := case.known_failure(trial):
+                states[case] = known
+            else:  # a feature of its own keeps the job from counting as redundant
+                jobs[case] = replace(case.job, trial=trial, features=frozenset({object()}))
+        if jobs:
+            yield [(job, list(map(branch_of, case.checkpoints))) for case, job in jobs.items()]
+        for case, job in jobs.items():
+            states[case] = self._ended.pop(job.features)
+            if trials[case].objections(states[case].results.findings):
+                case.failed[frozenset(trials[case].edits)] = states[case]
+        return states
 
     def _new_pairs(self, case: _Case, state: JobState) -> Iterator[_Case]:
         """Yield the pairs that only the new locks of a request make worth a race."""
@@ -199,9 +211,22 @@ def _turn(error: Finding) -> tuple[bool, bool, bool, Bug]:
     return error.is_exception, error.scenario is Scenario.CRASH, error.scenario is Scenario.PAIR, Bug.of(error)
 
 
+def _rejection(bug: Bug, remedy: Remedy, trial: Trial, case: _Case, state: JobState) -> Rejection | None:
+    """Say why the result of a trial speaks against a remedy, if it does."""
+    if reason := _difference(case.state, state):
+        return Rejection(remedy, f"{case.job.endpoint} {reason}")
+    if objections := trial.objections(state.results.findings):
+        error = objections[0]
+        return Rejection(remedy, "the error remains" if Bug.of(error) == bug else error.diagnostic.message, error)
+    if any(_may_remain(error, state) for error in case.errors if Bug.of(error) == bug):
+        return Rejection(remedy, "the outcome is still wrong, or its scenario no longer runs")
+    return None
+
+
 def _successors(rejection: Rejection, earlier: Sequence[Rejection]) -> list[Remedy]:
     """Return the remedies that build on a rejected one, unless a part of it has already failed in the same way."""
-    remedy, error = rejection.edits, rejection.error
+    remedy = rejection.edits
+    error = rejection.error
     if error is None or any(set(each.edits) < set(remedy) and each.reason == rejection.reason for each in earlier):
         return []
     extended = [remedy + each for each in error.remedies]

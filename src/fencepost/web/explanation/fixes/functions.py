@@ -108,7 +108,8 @@ class Function:
         return Splice(self._offsets[index], self._offsets[index], text)
 
     def move_after(self, statement: ast.stmt, other: ast.stmt) -> list[Splice]:
-        start, end = self._offsets[statement.lineno - 1], self._offsets[statement.end_lineno or 0]
+        start = self._offsets[statement.lineno - 1]
+        end = self._offsets[statement.end_lineno or 0]
         target = self._offsets[other.end_lineno or 0]
         return [Splice(start, end, ""), Splice(target, target, self._source[start:end].replace("\r\n", "\n"))]
 
@@ -127,7 +128,8 @@ class Function:
         siblings = [each for each in by_name if _section_of(str(each.module)) == _section_of(module)]
         if later := [each for each in siblings if str(each.module) > module]:
             return name, [self.insert_before(later[0], line)]
-        preceding = siblings or imports or earlier[: bool(ast.get_docstring(self._module))]
+        docstring = earlier[:1] if ast.get_docstring(self._module) else []
+        preceding = siblings or imports or docstring
         offset = self._offsets[preceding[-1].end_lineno or 0] if preceding else 0
         return name, [Splice(offset, offset, f"{line}\n")]
 

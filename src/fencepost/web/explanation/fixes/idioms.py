@@ -54,7 +54,8 @@ class Idioms(ABC):
 
 class DjangoIdioms(Idioms):
     def transaction(self, first: Step, last: Step) -> Remedy | None:
-        function, node = self.function, self.function.node
+        function = self.function
+        node = function.node
         lines = [function.line_in(step.stack) or node.lineno for step in (first, last)]
         blocks = [each for each in ast.walk(node) if isinstance(each, ast.With) and all(spans(each, n) for n in lines)]
         managers = [*node.decorator_list, *(item.context_expr for block in blocks for item in block.items)]
@@ -110,7 +111,8 @@ class DjangoIdioms(Idioms):
                 continue
             transaction, imports = function.imported("django.db", "transaction")
             partial, more_imports = function.imported("functools", "partial")
-            callee, opening = abbreviated(call.func), f"{transaction}.on_commit({partial}("
+            callee = abbreviated(call.func)
+            opening = f"{transaction}.on_commit({partial}("
             parenthesis = function.end(call.func)
             arguments = [*call.args, *(each.value for each in call.keywords)]
             comma = ", " if arguments else ""

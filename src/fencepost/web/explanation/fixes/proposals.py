@@ -106,7 +106,8 @@ def _constraints(race: HarmfulRace, read: Statement) -> Iterator[Remedy]:
 
 
 def _variables(idioms: Idioms, part: ActorPart) -> Variables:
-    testbed, function = idioms.alone.testbed, idioms.function
+    testbed = idioms.alone.testbed
+    function = idioms.function
     run = idioms.alone  # it has no variables
     with testbed.ignoring_obstacle([part]):
         run = testbed.run(replace(part, watched=FunctionName(function.path, function.name)))
@@ -115,7 +116,8 @@ def _variables(idioms: Idioms, part: ActorPart) -> Variables:
 
 def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator[Remedy]:
     """Yield a lock on the rows that were read, and then on each of their parents, with its transaction."""
-    read, catalog = window.read, window.alone.testbed.seed.catalog
+    read = window.read
+    catalog = window.alone.testbed.seed.catalog
     transaction = idioms.transaction(Step.of(read), window.act)
     if transaction is None:
         return
@@ -153,9 +155,8 @@ def _instance_locks(
 ) -> Iterator[SourceEdit]:
     """Yield a lock for each variable with a row of the table, at the first statement of the window that has it."""
     function = idioms.function
-    reading, acting = (
-        function.statement_at(function.line_in(s)) for s in (window.read.request.stack, window.act.stack)
-    )
+    reading = function.statement_at(function.line_in(window.read.request.stack))
+    acting = function.statement_at(function.line_in(window.act.stack))
     statements = {each: variables[line] for line in reversed(list(variables)) if (each := function.statement_at(line))}
     order = dict.fromkeys(filter(None, map(function.statement_at, variables)))
     seen: set[str] = set()
