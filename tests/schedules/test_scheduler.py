@@ -286,6 +286,17 @@ def test_an_actor_that_stalls_gives_no_verdict(monkeypatch):
             Scheduler().run([host], serial([0]))
 
 
+def test_an_actor_that_takes_too_many_steps_gives_no_verdict(memory, monkeypatch):
+    monkeypatch.setattr(scheduler, "MAX_STEPS", 10)
+
+    def count():
+        for number in range(20):
+            memory.put("x", number)
+
+    with memory.running(count) as run, pytest.raises(Inconclusive, match="10 steps without finishing"):
+        run(serial([0]))
+
+
 def test_an_interrupted_execution_lets_its_actors_finish(memory):
     finished = []
 

@@ -162,6 +162,14 @@ def test_no_converter_of_sqlite3_is_called(monkeypatch):
         assert take_snapshot(connection, "sqlite").tables["t"].rows == [("noon",)]
 
 
+def test_a_table_that_is_too_long_is_refused_and_not_truncated(monkeypatch):
+    monkeypatch.setattr("fencepost.web.recording.snapshots.MAX_ROWS", 2)
+    two_rows = "CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)"
+    assert sqlite_snapshot(two_rows).tables["t"].rows == [(1,), (2,)]
+    with pytest.raises(NotExamined, match="more than 2 rows in t"):
+        sqlite_snapshot(f"{two_rows}, (3)")
+
+
 POSTGRES_SCHEMA = """
 CREATE SCHEMA shop;
 CREATE TYPE shop.state AS ENUM ('open', 'paid');

@@ -60,7 +60,13 @@ def databases():
 
 
 @pytest.mark.parametrize(
-    ("victim", "number"), [("pytest", signal.SIGINT), ("pytest", signal.SIGKILL), ("examiner", signal.SIGKILL)]
+    ("victim", "number"),
+    [
+        ("pytest", signal.SIGINT),
+        pytest.param("pytest", signal.SIGTERM, marks=pytest.mark.slow),
+        ("pytest", signal.SIGKILL),
+        ("examiner", signal.SIGKILL),
+    ],
 )
 def test_nothing_is_left_of_a_hanging_replay(project, victim, number):
     hazards = project("django_hazards")

@@ -227,3 +227,15 @@ def test_a_write_that_bypasses_the_copy_is_stopped(replays, data):
     assert replays.run(write_through_private_link).obstacle.startswith(f"writes the file {data}/link (")
     os.mkfifo(data / "pipe")
     assert replays.run(lambda: open(data / "pipe", "w")).obstacle.startswith(f"writes the file {data}/pipe (")  # noqa: SIM115 - it never opens
+
+
+@pytest.mark.parametrize(("name", "size"), [("site-packages/module", 1), ("videos/long", layers.MAX_COPIED_BYTES + 1)])
+def test_a_file_that_is_not_copied_can_only_be_read(replays, data, name, size):
+    path = data / name
+    path.parent.mkdir()
+    with path.open("wb") as file:
+        file.truncate(size)
+    assert replays.run(lambda: os.read(os.open(path, os.O_RDONLY), 1)).value == b"\0"
+    for change in (lambda: path.write_text(""), path.unlink):
+        assert replays.run(change).obstacle.startswith(f"writes the file {path} (")
+    assert path.stat().st_size == size

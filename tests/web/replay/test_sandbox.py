@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import fcntl
 import gc
+import logging
 import mmap
 import multiprocessing
 import os
@@ -24,8 +25,9 @@ from fencepost.sandbox import kernel
 from fencepost.sandbox.descriptors import detach_descriptors, file_positions
 from fencepost.sandbox.tripwires import set_tripwires
 from fencepost.web.adapters.orms.base import Address
-from fencepost.web.replay.limits import MAX_GROWTH_BYTES, limit_resources
+from fencepost.web.replay.limits import MAX_FILE_BYTES, MAX_GROWTH_BYTES, limit_resources
 from fencepost.web.replay.sandbox import ReplaySandbox
+from fencepost.web.replay.server import _isolate
 from tests.web.replays import in_replay, is_untouched
 
 # ruff: noqa: S603, S605, S607 - the sandbox is to stop these commands
@@ -112,7 +114,7 @@ def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
         os.mkdir(directory / "inner")
         shutil.copy2(precious, directory / "inner")
         os.symlink(precious, directory / "link")
-        sqlite3.connect(directory / "db").execute("CREATE TABLE t (a)")
+        sqlite3.connect(directory / "db").executescript("CREATE TABLE t (a); VACUUM; ATTACH ':memory:' AS other")
         shutil.rmtree(directory)
         precious.parent.mkdir(exist_ok=True)
         Path(os.devnull).write_text("nothing")
@@ -129,6 +131,25 @@ def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
         assert sandboxed(dict).obstacle == ""
         obstacle = sandboxed(lambda: file.write(b"x")).obstacle
     assert obstacle == f"writes the file {precious}, which was already open"
+
+
+def test_output_and_logs_are_discarded(sandboxed, precious, tmp_path, capfd):
+    log = tmp_path / "application.log"
+
+    def report(file):
+        _isolate()
+        logger = logging.getLogger(__name__)
+        logger.addHandler(logging.FileHandler(precious, delay=True))
+        logger.critical("x")
+        print("x", flush=True)
+        os.write(2, b"x")
+        return file.write(b"x")
+
+    with log.open("ab", buffering=0) as file:
+        outcome = sandboxed(lambda: report(file))
+    assert (outcome.obstacle, outcome.value) == ("", 1)
+    assert log.read_text() == ""
+    assert capfd.readouterr() == ("", "")
 
 
 def test_python_need_not_have_memfd_create(sandboxed, precious, monkeypatch):
@@ -187,6 +208,7 @@ def connect_in_c(address):
         (socket.create_connection, "connects to {}:{} ("),
         (lambda address: socket.socket().connect_ex(address), "connects to {}:{} ("),
         (lambda at: psycopg2.connect(host=at[0], port=at[1], connect_timeout=2), "connects to PostgreSQL at {}:{} ("),
+        (lambda address: socket.gethostbyname(address[0]), "looks up the host {} ("),
         (connect_in_c, "connects to the network through a library written in C ("),
     ],
 )
@@ -219,6 +241,15 @@ def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
         assert is_untouched(server)
 
 
+def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
+    reading, writing = os.pipe()
+    with open(reading, "rb", buffering=0) as reader, open(writing, "wb", buffering=0) as writer:
+        writer.write(b"of the test")
+        assert sandboxed(lambda: writer.write(b"x")).obstacle == "uses a connection to a pipe, which was already open"
+        assert sandboxed(lambda: reader.read(1)).value == b""
+        assert reader.read(99) == b"of the test"
+
+
 @pytest.mark.parametrize(
     ("start", "reason"),
     [
@@ -248,6 +279,11 @@ def test_the_kernel_refuses_a_write_of_c_code(sandboxed, precious):
     assert sandboxed(write).value == (-1, -1)
 
 
+@pytest.mark.skipif(not kernel.landlock_version(), reason="the kernel has no Landlock")
+def test_the_kernel_refuses_a_program_of_c_code(sandboxed):
+    assert os.waitstatus_to_exitcode(sandboxed(lambda: LIBC.system(b"exit 0")).value) == 127
+
+
 def test_memory_is_bounded():
     def allocate(_link):
         limit_resources()
@@ -256,3 +292,21 @@ def test_memory_is_bounded():
         return True
 
     assert in_replay(allocate).value
+
+
+def test_the_size_of_a_file_is_bounded():
+    def grow(_link):
+        limit_resources()
+        with tempfile.TemporaryFile() as file, pytest.raises(OSError, match="too large"):
+            file.truncate(MAX_FILE_BYTES + 1)
+        return True
+
+    assert in_replay(grow).value
+
+
+def test_a_fork_is_killed_first_if_memory_runs_out():
+    def read_score(_link):
+        limit_resources()
+        return int(kernel.read_proc("oom_score_adj"))
+
+    assert in_replay(read_score).value == 1000

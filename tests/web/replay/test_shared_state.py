@@ -8,6 +8,8 @@ from unittest import mock
 import pytest
 import redis
 
+from fencepost.program.resp import encode_commands
+from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
 from fencepost.web.data.obstacles import NotExamined
@@ -48,6 +50,22 @@ def test_only_the_wrong_locks_are_reported(project, server):
     library.keep_regression_tests(outcome)
     failures, passes = library.run_regression_tests()
     assert (len(failures), passes) == (2, 0)
+
+
+def test_the_temporary_server_is_private_and_reaches_nothing_else(listener):
+    host, port = listener.getsockname()
+    refused = [("REPLICAOF", host, port), ("MIGRATE", host, port, "key", 0, 1), ("SAVE",), ("SUBSCRIBE", "news")]
+    with Resources() as resources:
+        server = redis_server.ReplayRedis(resources)
+        with pytest.raises(RedisError, match="NOAUTH"):
+            AdminConnection(replace(server.url, password=""))
+        with AdminConnection(server.url) as admin:
+            settings = [admin.execute("CONFIG", "GET", name)[1] for name in ("bind", "save", "appendonly")]
+        assert settings == [b"127.0.0.1", b"", b"no"]
+        with server.connect() as connection, connection.makefile("rb") as responses:
+            for command in refused:
+                connection.sendall(encode_commands(command))
+                assert responses.readline().startswith(b"-NOPERM"), command
 
 
 def test_a_missing_server_names_the_extra(monkeypatch):
