@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import sqlite3
 import tempfile
 import warnings
@@ -79,6 +80,32 @@ def use_own_directory(directory):
         Path(own, "mark").write_text("1")
 
 
+def write_by_relative_path(directory):
+    Path(os.path.relpath(directory / "mark")).write_text("1")
+
+
+def read_job(directory):
+    with contextlib.suppress(FileNotFoundError):
+        (directory / "spool/job").read_text()
+
+
+def claim_job(directory):
+    with contextlib.suppress(FileNotFoundError):
+        (directory / "spool/job").rename(directory / os.urandom(8).hex())
+
+
+def link_to_job(directory):
+    os.link(directory / "spool/job", directory / os.urandom(8).hex())
+
+
+def truncate_job(directory):
+    os.truncate(directory / "spool/job", 0)
+
+
+def remove_spool(directory):
+    shutil.rmtree(directory / "spool")
+
+
 def do_nothing(_directory):
     pass
 
@@ -94,6 +121,11 @@ def do_nothing(_directory):
         (write_same_file, write_same_file, "a file"),
         (write_own_file, write_own_file, None),
         (use_own_directory, use_own_directory, None),
+        (write_same_file, write_by_relative_path, "a file"),
+        (claim_job, claim_job, "a file"),
+        (truncate_job, read_job, "a file"),
+        (remove_spool, read_job, "a file"),
+        (link_to_job, read_job, None),
     ],
 )
 def test_a_race_is_not_complete_if_the_actors_share_other_state(execute, tmp_path, first, second, shared):
@@ -104,8 +136,13 @@ def test_a_race_is_not_complete_if_the_actors_share_other_state(execute, tmp_pat
 
         return act
 
+    def reset():
+        django_cache().clear()
+        (tmp_path / "spool").mkdir(exist_ok=True)
+        (tmp_path / "spool/job").touch()
+
     with warnings.catch_warnings(record=True, action="always") as caught:
-        report = fencepost.race(actor(first), actor(second), reset=lambda: django_cache().clear())
+        report = fencepost.race(actor(first), actor(second), reset=reset)
     messages = [str(each.message) for each in caught if each.category is fencepost.RaceWarning]
     assert report.complete == (shared is None)
     assert [f"the actors share {shared}," in message for message in messages] == ([True] if shared else [])

@@ -17,7 +17,7 @@ from typing import Any
 from fencepost.base.patching import audit_hook
 from fencepost.base.private import Library, patched_on_import
 from fencepost.program.attributes import patched
-from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_calls import FileArgument, FileVerb
 from fencepost.program.file_events import FILE_EVENTS, file_events
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Gap
@@ -27,7 +27,7 @@ _CACHE_WRITES = ("add", "set", "set_many", "delete", "delete_many", "clear", "to
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _NO_DIRECTORY = -1  # the `dir_fd` in an audit event
-_WATCHED_EVENTS = {"open", *file_events(FileVerb.DELETE, FileVerb.LINK, FileVerb.RENAME)}
+_WATCHED_EVENTS = {"open", *file_events(FileVerb.DELETE, FileVerb.LINK, FileVerb.RENAME, FileVerb.WRITE)}
 
 
 @dataclass(frozen=True)
@@ -73,12 +73,12 @@ class _Uses:
         self._actors: dict[tuple[Gap, str], set[int]] = defaultdict(set)
         self._changed: set[tuple[Gap, str]] = set()
 
-    def note(self, gap: Gap, path: str = "", *, writes: bool) -> None:
+    def note(self, gap: Gap, file: FileArgument | None = None, *, writes: bool) -> None:
         actor = current_actor()
         # `check` and `reset` run as a further actor. A backend and a relay use files of their own.
         if actor is None or actor.number >= self._actor_count or actor.is_in_backend or actor.is_relay:
             return
-        state = (gap, path)
+        state = (gap, _canonical_path(file) if file else "")
         self._actors[state].add(actor.number)
         if writes:
             self._changed.add(state)
@@ -86,12 +86,25 @@ class _Uses:
             actor.note_gap(gap)
 
     def note_file_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event != "open" and arguments[-1] != _NO_DIRECTORY:
-            return  # a name within a directory, as `rmtree` passes it, does not identify a file
-        file = arguments[0 if event == "open" else FILE_EVENTS[event].paths[-1].position]
-        if not isinstance(file, int) and file != os.devnull:
-            writes = event != "open" or bool(arguments[2] & _WRITING_FLAGS)
-            self.note(Gap.SHARED_FILE, os.fsdecode(file), writes=writes)
+        if event == "open":
+            self._note_file(arguments[0], _NO_DIRECTORY, writes=bool(arguments[2] & _WRITING_FLAGS))
+            return
+        verb, paths = FILE_EVENTS[event]
+        for path in paths:
+            directory = _NO_DIRECTORY if path.dir_fd is None else arguments[path.dir_fd]
+            is_source_of_link = verb is FileVerb.LINK and path != paths[-1]
+            self._note_file(arguments[path.position], directory, writes=not is_source_of_link)
+
+    def _note_file(self, name: str | bytes | int, directory: int, *, writes: bool) -> None:
+        if not isinstance(name, int) and name != os.devnull:
+            file = FileArgument(os.fsdecode(name), None if directory == _NO_DIRECTORY else directory)
+            self.note(Gap.SHARED_FILE, file, writes=writes)
+
+
+def _canonical_path(file: FileArgument) -> str:
+    """Resolve all but the last name. If that is a symbolic link, an actor may replace the link itself."""
+    directory, name = os.path.split(file.path())
+    return os.path.join(os.path.realpath(directory), name)
 
 
 @contextlib.contextmanager
