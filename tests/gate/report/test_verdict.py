@@ -9,7 +9,7 @@ from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report import messages, verdict_json
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
-from fencepost.gate.report.verdict import decide, explain_unknown
+from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
 from fencepost.gate.results import Check, Result, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from tests.gate.report.samples import run_of
@@ -69,6 +69,12 @@ def test_the_verdict_for_each_way_in_which_a_check_can_end(status, strict):
 def test_an_unknown_verdict_has_a_reason(outcomes, reason):
     assert decide(outcomes, is_finished=True, strict=True) is Verdict.UNKNOWN
     assert explain_unknown(outcomes) == [reason]
+
+
+@pytest.mark.parametrize("status", [Status.PASSED, Status.SKIPPED, Status.WARNING, Status.KNOWN])
+def test_an_unseen_driver_is_a_blind_spot_of_any_run_that_would_be_valid(status):
+    unseen = replace(PASSED, result=Result(status, unseen_drivers=["apsw"]))
+    assert "cannot intercept the statements of apsw" in explain_blind_spots([PASSED, unseen])
 
 
 def test_a_row_shows_the_scenarios_as_a_share_of_the_total():
