@@ -97,6 +97,8 @@ WRITES = {
     "truncate": lambda path: os.truncate(path, 0),
     "lock": lambda path: fcntl.flock(os.open(path, os.O_RDONLY), fcntl.LOCK_EX),
     "sqlite": lambda path: sqlite3.connect(f"file:{path}?mode=rw", uri=True),
+    "attach": lambda path: sqlite3.connect(":memory:").execute(f"ATTACH '{path}' AS other"),
+    "vacuum into": lambda path: sqlite3.dbapi2.connect(":memory:").execute("VACUUM INTO ?", [str(path)]),
 }
 
 

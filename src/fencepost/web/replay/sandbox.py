@@ -1,14 +1,16 @@
 """The sandbox of a replay. In front of it, ``files`` redirects most writes to a private copy."""
 
 import _socket
+import _sqlite3
 import functools
 import os
 import socket
+import sqlite3
 import tempfile
 from typing import Any
 
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import hold_until_exit, patch_permanently
+from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
@@ -29,6 +31,19 @@ class ReplaySandbox(Sandbox):
             paths=[scratch], allows_address=lambda each: each == address.socket_path, socket_paths=[address.host]
         )
         super().__init__(permit, link.block)
+        self._guard_new_sqlite_connections()
+
+    def _guard_new_sqlite_connections(self) -> None:
+        """A database in memory is allowed, but it could attach a real one."""
+        connect = _sqlite3.connect
+
+        @functools.wraps(connect)
+        def guarded(*arguments: Any, **options: Any) -> sqlite3.Connection:
+            connection: sqlite3.Connection = connect(*arguments, **options)
+            self.guard_attachments(connection)
+            return connection
+
+        hold_until_exit(patched_everywhere({connect: guarded}))
 
     def _check_postgres(self, destination: Destination) -> None:
         address = self._address
