@@ -48,6 +48,8 @@ def test_code_cannot_end_its_fence(lines):
             "postgresql://host/shop?password=s3cret&sslmode=require",
             "postgresql://host/shop?password=***&sslmode=require",
         ),
+        ("smtp://ann@example.com:s3cret@host:587", "smtp://ann@example.com:***@host:587"),
+        ("http://ann@[::1]:8000/users/ann@example.com", "http://ann@[::1]:8000/users/ann@example.com"),
         ("http://host:8000/users/ann@example.com", "http://host:8000/users/ann@example.com"),
         ("login(password='a')", "login(password='a')"),
     ],

@@ -12,8 +12,9 @@ ELLIPSIS = "..."
 MIN_FENCE_LENGTH = 3  # the number of backticks around a code block in Markdown
 
 # The password extends to the last "@", because people paste passwords without percent-encoding them. Digits that are
-# followed by a path or a query are a port, as in http://host:8000/users/ann@example.com.
-_URL_PASSWORD = re.compile(r"""(?P<before>://[^\s/:@'"]*:)(?!\d+[/?])[^\s'"]+(?=@)""")
+# followed by a path or a query are a port, as in http://host:8000/users/ann@example.com. The name of the user may
+# contain "@", too.
+_URL_PASSWORD = re.compile(r"""(?P<before>://[^\s/:\['"]*:)(?!\d+[/?])[^\s'"]+(?=@)""")
 _QUERY_PASSWORD = re.compile(r"""(?P<before>[?&](?:ssl)?password=)[^\s&'"]+""")
 _LINE_BREAK = re.compile(r"\s*[\r\n]\s*")
 _MARKDOWN_SPECIAL = re.compile(r"[\\`|<\[*]")
