@@ -85,3 +85,21 @@ def test_the_failure_of_a_race_has_no_secret_but_its_whole_schedule(tmp_path):
     assert token not in str(found.value)
     assert "hunter2" not in str(found.value)
     assert f'schedule="{found.value.schedule}"' in str(found.value)
+
+
+def test_no_part_of_a_secret_remains_where_a_text_is_cut_off(tmp_path):
+    phrase = " ".join(["open sesame"] * 30)
+
+    def use(db, _who):
+        ((uses, password),) = db("SELECT uses, password FROM account")
+        db(f"UPDATE account SET uses = {uses + 1}, password = '{password}'")
+        return password
+
+    def check():
+        assert clients.own.value("SELECT uses FROM account") == 2, phrase
+
+    with sqlite_clients(tmp_path / "accounts.db") as clients:
+        clients.own(f"CREATE TABLE account AS SELECT 0 AS uses, '{phrase}' AS password")
+        with pytest.raises(fencepost.RaceFound) as found:
+            clients.race(use, check=check)
+    assert "sesame" not in str(found.value)

@@ -34,11 +34,12 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     serial = oracle.references(observation.results)
     conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog, serial)
     anomaly = conclusion.anomaly
-    timeline = Timeline(observation)
+    secrets = Secrets.of(seed, [observation, *serial])
+    timeline = Timeline(observation, secrets)
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
     schedule = format_schedule(execution.schedule)
 
-    notes = _notes(observation, verdict)
+    notes = _notes(observation, verdict, secrets)
     if anomaly is Anomaly.LOST_UPDATE and conclusion.rests_on_stale_check:
         notes.append(f"the anomaly is a {anomaly}, but computing the value in the UPDATE would not fix it")
     difference = None
@@ -62,7 +63,7 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
         notes=notes,
         help=remedy_for(conclusion.kind, layer.with_orm(stack), anomaly=anomaly),
     )
-    diagnostic = Secrets.of(seed, [observation, *serial]).conceal_in(diagnostic)
+    diagnostic = secrets.conceal_in(diagnostic)
     if anomaly not in _SERIAL_TRIGGERS:  # only now, since a long schedule looks like a token
         pin = f'to run this schedule first, pass schedule="{schedule}"'
         diagnostic = replace(diagnostic, notes=[*diagnostic.notes, pin])
@@ -78,11 +79,11 @@ def _message(conclusion: Conclusion) -> str:
     return f"{conclusion.anomaly}: {conclusion.sentence}"
 
 
-def _notes(observation: Observation, verdict: Verdict) -> list[str]:
+def _notes(observation: Observation, verdict: Verdict, secrets: Secrets) -> list[str]:
     if verdict.problem is Problem.DEADLOCK:
         return ["the database cannot detect this, so Fencepost made the waiting statement fail"]
     if verdict.problem is Problem.BROKEN_INVARIANT:
-        return [shorten(f"check {observation.broken_invariant}", NOTE_WIDTH)]
+        return [shorten(secrets.conceal(f"check {observation.broken_invariant}"), NOTE_WIDTH)]
     if verdict.problem is not Problem.UNEXPECTED_ERROR or verdict.actor is None:
         return []
     error = observation.error_of(verdict.actor)

@@ -11,6 +11,7 @@ from fencepost.findings.sql_text import abbreviated
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
+from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Action, Response, Wait
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.memory_locks import PAUSE_TEXT
@@ -41,7 +42,8 @@ class _Part(Enum):
 
 
 class Timeline:
-    def __init__(self, observation: Observation) -> None:
+    def __init__(self, observation: Observation, secrets: Secrets | None = None) -> None:
+        self.secrets = secrets or Secrets([])
         self._observation = observation
         self._actions = observation.execution.actions
         self._parts = list(_parts(self._actions))
@@ -92,12 +94,15 @@ class Timeline:
         return chosen
 
     def describe_request(self, text: str) -> str:
-        return shorten(abbreviated(text), TEXT_WIDTH)
+        return shorten(abbreviated(self.secrets.conceal(text)), TEXT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
         if response.error:
-            return shorten(f"-> error: {response.error}", TEXT_WIDTH)
-        return shorten(f"-> {response.summary}", TEXT_WIDTH) if response.summary else ""
+            return self._shortened(f"-> error: {response.error}")
+        return self._shortened(f"-> {response.summary}") if response.summary else ""
+
+    def _shortened(self, text: str) -> str:
+        return shorten(self.secrets.conceal(text), TEXT_WIDTH)
 
     def _entries_of(self, index: int) -> Iterator[Entry]:
         action = self._actions[index]
@@ -127,10 +132,10 @@ class Timeline:
         outcome = self._observation.execution.outcomes[actor]
         text = describe_cells([(leaf.path, leaf.text) for leaf in self._observation.results[actor]])
         if outcome.error is not None:
-            return Entry(Role.RESULT, shorten(text, TEXT_WIDTH), actor, self.locate(raising_stack(outcome.error)))
+            return Entry(Role.RESULT, self._shortened(text), actor, self.locate(raising_stack(outcome.error)))
         if isinstance(outcome.value, str):
             text = repr(outcome.value)
-        return Entry(Role.RESULT, shorten(f"returned {text}", TEXT_WIDTH), actor)
+        return Entry(Role.RESULT, self._shortened(f"returned {text}"), actor)
 
 
 def _parts(actions: list[Action]) -> Iterator[_Part]:
