@@ -8,6 +8,7 @@ import ssl
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import apsw
 import asyncpg.connect_utils
@@ -16,6 +17,7 @@ import psycopg
 import psycopg2
 import pytest
 
+from fencepost.base import text
 from fencepost.base.errors import ConfigError
 from fencepost.program.attributes import patched
 from fencepost.program.imports import when_imported
@@ -63,6 +65,37 @@ def test_every_patch_and_variable_is_restored(tmp_path, monkeypatch):
             assert "PGHOSTADDR" not in os.environ
             assert ".fencepost.invalid" in os.environ["REDIS_URL"]
         assert process_state() == before
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("mysql+pymysql://me:pw@127.0.0.1:1/shop", "mysql+pymysql://me@database-url.fencepost.invalid:1/shop"),
+        ("mssql+pyodbc://me:pw@127.0.0.1:1/shop?driver=x", "mssql+pyodbc://database-url.fencepost.invalid/shop"),
+        ("mongodb://127.0.0.1:1,127.0.0.1:3", "mongodb://database-url.fencepost.invalid"),
+        ("postgresql://me:p/w@[::1]:1/shop", "postgresql://database-url.fencepost.invalid/shop"),
+        ("sqlite+aiosqlite:///real.db", "sqlite+aiosqlite:///scratch.db"),
+        ("sqlite:///:memory:", "sqlite:///:memory:"),
+        ("memory://", "memory://"),
+        ("postgresql://127.0.0.1:2/allowed", "postgresql://127.0.0.1:2/allowed"),
+        ("oracle://me:pw@127.0.0.1:2/allowed", "oracle://me:pw@127.0.0.1:2/allowed"),
+    ],
+)
+def test_a_url_in_the_environment_is_disabled_unless_it_is_allowed_or_in_memory(before, after, monkeypatch):
+    monkeypatch.setenv("DATABASE_URL", before)
+    with environment.restored():
+        for _ in range(2):  # as before and after the import
+            environment.hide_other_servers(None, Path("scratch.db"), Policy.of("127.0.0.1:2"))
+            assert os.environ["DATABASE_URL"] == after
+
+
+def test_the_passwords_in_the_environment_are_masked_outside_of_urls(monkeypatch):
+    monkeypatch.setattr(text, "_secrets", {})
+    monkeypatch.setenv("DATABASE_URL", "postgresql://me:first%21@host/shop")
+    monkeypatch.setenv("REDIS_URL", "redis://:second!@host")
+    monkeypatch.setenv("PGPASSWORD", "third!")
+    environment.add_secrets()
+    assert text.redact("first! second! third! fourth!") == "*** *** *** fourth!"
 
 
 def test_connections_are_refused_only_within_the_context():

@@ -33,6 +33,10 @@ _REPLACED_PREFIX = "FENCEPOST_REPLACED_"
 This is kept in the environment so that any process that inherits a stand-in can name the real server in its errors.
 """
 
+_ANY_URL_WITH_HOST = re.compile(
+    r"(?P<scheme>[^:]+)://(?:[^/:]*(?::.*)?@)?+(?P<first_server>[^/?,;]+)[^/?]*(?P<path>[^?]*)"
+)
+
 
 @contextlib.contextmanager
 def restored() -> Iterator[None]:
@@ -140,10 +144,25 @@ def _hide_url(name: str, scratch_file: Path, policy: Policy) -> None:
         os.environ[name] = f"{scheme}:///{scratch_file}"
         return
     url = _url_in(name)
-    if url and not is_stand_in(url.host) and not policy.allows(url.endpoint):
+    if url is None:
+        _hide_unsupported_url(name, policy)
+    elif not is_stand_in(url.host) and not policy.allows(url.endpoint):
         hidden = replace(url, host=_create_stand_in(name, url.endpoint), password="", parameters={})
         _, _, hidden_rest = hidden.text.partition("://")
         os.environ[name] = f"{scheme}://{hidden_rest}"
+
+
+def _hide_unsupported_url(name: str, policy: Policy) -> None:
+    """Replace the host in a URL such as ``mssql://``. No other layer of the guard would refuse its driver."""
+    url = _ANY_URL_WITH_HOST.match(os.environ.get(name, ""))
+    if url is None:
+        return
+    try:
+        endpoint = Endpoint.parse(url["first_server"])
+    except ValueError:  # it names no server, as in sqlite://:memory:
+        return
+    if not is_stand_in(endpoint.host) and not policy.allows(endpoint):
+        os.environ[name] = f"{url['scheme']}://{_create_stand_in(name, endpoint)}{url['path']}"
 
 
 def _create_stand_in(name: str, endpoint: Endpoint) -> str:
