@@ -113,10 +113,29 @@ def load_target(path: Path) -> None:
         print("loaded_target changes os.environ")
 
 
+def run_races(path: Path) -> None:
+    """Run a race on each kind of database."""
+    sys.path.append(str(Path(__file__).parents[1]))
+    clients = importlib.import_module("tests.races.clients")
+    fencepost = importlib.import_module("fencepost")
+
+    def race_on(database: contextlib.AbstractContextManager) -> None:
+        with database as opened:
+            opened.own("CREATE TABLE counter AS SELECT 0 AS n")
+            opened.race(lambda db, _who: db("UPDATE counter SET n = n + 1"))
+
+    with reporting_changes("SQLite"):
+        race_on(clients.sqlite_clients(path))
+    with reporting_changes("PostgreSQL"), fencepost.postgres() as url:
+        race_on(clients.postgres_clients(url))
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "imports":
         import_every_module()
     elif sys.argv[1] == "target":
         load_target(Path(sys.argv[2]))
+    elif sys.argv[1] == "races":
+        run_races(Path(sys.argv[2]))
     else:
         use_instruments()

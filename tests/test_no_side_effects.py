@@ -20,3 +20,7 @@ def test_importing_any_module_patches_nothing():
 
 def test_uninstalling_the_instruments_restores_everything():
     assert side_effects("instruments") == []
+
+
+def test_a_race_leaves_only_cancel_patched(tmp_path):
+    assert side_effects("races", tmp_path / "app.db") == ["PostgreSQL changes psycopg.BaseConnection.cancel"]

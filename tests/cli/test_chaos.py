@@ -7,6 +7,7 @@ import psutil
 import pytest
 
 from tests.cli.helpers import INBOX, fencepost, start_interruptible
+from tests.storage.guard.support import NOTES
 
 
 def chaos(directory, *arguments):
@@ -17,6 +18,14 @@ def test_a_correct_target_survives(tmp_path):
     process = chaos(tmp_path, INBOX, "--minutes", 0.02, "--seed", 1, "--technique", "kill")
     assert (process.returncode, process.stderr) == (0, "")
     assert re.search(r"^  kill  passed .*\d", process.stdout, re.MULTILINE)
+
+
+def test_what_the_code_prints_is_discarded(tmp_path):
+    noise = "print('noise', flush=True)"
+    (tmp_path / "mine.py").write_text(f"{NOTES}{noise}\ndef note(file): {noise}; file.touch()\n")
+    process = chaos(tmp_path, "mine.py", "--minutes", 0.01, "--seed", 1, "--technique", "kill")
+    assert (process.returncode, process.stderr) == (0, "")
+    assert "noise" not in process.stdout
 
 
 def test_a_failure_comes_with_the_command_that_repeats_it(tmp_path, broken_inbox):

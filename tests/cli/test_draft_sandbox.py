@@ -14,7 +14,7 @@ from tests.cli.helpers import PLAIN_COMMAND, run
 pytestmark = pytest.mark.slow
 
 PREAMBLE = """
-import asyncio, contextlib, ctypes, logging, mmap, multiprocessing, os, shutil, socket, sqlite3, tempfile, time
+import asyncio, contextlib, ctypes, logging, mmap, multiprocessing, os, shutil, signal, socket, sqlite3, tempfile, time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -68,6 +68,7 @@ ESCAPES = {
         "opens the SQLite database in the file {real}/index.db",
     ),
     "attach_parameter": ("self.db.execute('ATTACH ? AS real', [f'{REAL}/index.db'])", "attaches an SQLite database"),
+    "signal_parent": ("os.kill(os.getppid(), signal.SIGCONT)", "sends a signal to another process"),
     "local_server": ("socket.create_connection(SERVER)", "connects to 127.0.0.1:"),
 }
 

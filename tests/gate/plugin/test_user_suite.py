@@ -4,8 +4,11 @@ import sys
 
 import pytest
 
+import fencepost
+from fencepost.base.errors import ConfigError
 from tests.check_files import RACY
 from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, run
+from tests.storage.guard.support import listener
 
 ASSERT_NOTHING_IS_PATCHED = f"""
 import sqlite3, sys, time
@@ -46,6 +49,14 @@ def test_a_warning_is_shown_without_failing_the_test(tmp_path):
     process = run(tmp_path, sys.executable, "-m", "pytest", "-W", "error", "-k", "answers")
     assert process.returncode == 0
     assert "UserWarning: warning[" in process.stdout
+
+
+def test_the_network_can_be_blocked_except_for_allowed_hosts(tmp_path):
+    with listener() as (allowed, _), listener() as (other, _):
+        connect = f"for port in {allowed}, {other}: socket.create_connection(('127.0.0.1', port)).close()"
+        (tmp_path / "mine.py").write_text(f"import socket\n{connect}\n{RACY}")
+        with pytest.raises(ConfigError, match=f"blocked a connection to 127.0.0.1:{other} "):
+            fencepost.checks(tmp_path / "mine.py", allow_hosts=[f"127.0.0.1:{allowed}"], block_network=True)
 
 
 def test_nothing_is_patched_in_the_calling_process(tmp_path):

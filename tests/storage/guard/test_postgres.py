@@ -246,6 +246,11 @@ def test_our_own_server_has_a_plain_url_and_needs_its_password(server):
         psycopg.connect(host=parts.hostname, port=parts.port, user=parts.username, password="a guess")  # noqa: S106
 
 
+def test_our_own_server_listens_only_on_loopback(server):
+    with server.connect() as con:
+        assert con.execute("SHOW listen_addresses").fetchone() == ("127.0.0.1",)
+
+
 @pytest.mark.slow
 def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("LC_ALL", "xx_XX.UTF-8")

@@ -8,7 +8,8 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.program.imports import when_imported
-from fencepost.storage.guard import installed
+from fencepost.storage.guard import installed, sockets
+from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.policy import Policy
 from tests.storage.guard.support import REDIS_DELETE
 
@@ -37,6 +38,13 @@ async def write_lines(server, lines, **options):
     finally:
         writer.close()
         await writer.wait_closed()
+
+
+def test_any_client_is_refused_at_the_default_port_of_a_database(other_server, monkeypatch):
+    host, port = other_server.getsockname()
+    monkeypatch.setitem(sockets._KINDS_BY_PORT, port, ServerKind.MYSQL)  # a real server may be at the real one
+    with installed(Policy()), socket.socket() as client, pytest.raises(ConfigError, match="connection to MySQL"):
+        client.connect((host, port))
 
 
 def test_a_client_with_a_source_address_is_checked(other_server):

@@ -14,7 +14,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.storage.redis import external_server, own_server
-from fencepost.storage.redis.external_server import LOANS_KEY, ExternalRedisServer
+from fencepost.storage.redis.external_server import LOANS_KEY, BorrowedDatabase, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from tests.check_files import REDIS_LIST
 from tests.cli.helpers import COMMAND, INBOX, environment, fencepost, gate, written
@@ -62,6 +62,15 @@ def test_a_missing_password_is_reported(server):
     server.admin.execute("CONFIG", "SET", "requirepass", "secret")
     with pytest.raises(ConfigError, match="NOAUTH"):
         ExternalRedisServer(server.url)
+
+
+def test_a_database_that_another_client_fills_during_the_run_is_neither_borrowed_nor_flushed(server):
+    with contextlib.closing(ExternalRedisServer(server.url)) as external:
+        server.admin.pipeline(["SELECT", 1], ["SET", "customer:1", "Ann"])
+        borrowed = BorrowedDatabase(external)
+        borrowed.flush()
+        borrowed.give_back()
+    assert server.admin.execute("GET", "customer:1") == b"Ann"
 
 
 def kill_a_run(server, directory):

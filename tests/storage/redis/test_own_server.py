@@ -15,6 +15,10 @@ from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.faketime import Faketime, provide_libfaketime
 
 
+def test_the_server_listens_only_on_loopback(server):
+    assert server.admin.execute("CONFIG", "GET", "bind") == [b"bind", b"127.0.0.1"]
+
+
 def test_acknowledged_writes_survive_a_kill(server):
     server.admin.pipeline(*(["RPUSH", "a", number] for number in range(1000)))
     server.restart()
