@@ -9,7 +9,7 @@ from fencepost.findings.sql_text import outline
 from fencepost.races.anomalies import Conclusion
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
-from fencepost.races.timelines import TEXT_WIDTH, Timeline
+from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import Response
 from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION
 from fencepost.storage.sql.effects import ControlVerb
@@ -31,11 +31,11 @@ class RequestTimeline(Timeline):
     """The timeline of a run, with only the statements that bear on the harm, and without secrets."""
 
     def __init__(self, run: RequestRun, correct: Sequence[RequestRun] = (), retry: Retry = Retry.BY_USER) -> None:
-        super().__init__(run.observation)
+        # Only a correct run may have stored what this one has tried to write.
+        secrets = Secrets.of(run.testbed.seed, [each.observation for each in (run, *correct)])
+        super().__init__(run.observation, secrets)
         self._fault = "gets an exception, and gives up" if retry is Retry.AFTER_EXCEPTION else "the process dies"
         self._run = run
-        self.secrets = Secrets.of(run.testbed.seed, [each.observation for each in (run, *correct)])
-        """The secrets of all these runs. Only a correct one may have stored what this one has tried to write."""
         self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
 
     def entries(self, evidence: Collection[int]) -> list[Entry]:
@@ -110,7 +110,7 @@ class RequestTimeline(Timeline):
             return entry
         exception = response.error.partition(":")[0]
         error = response.error.removeprefix(exception) if entry.text.endswith(exception) else f": {response.error}"
-        text = shorten(entry.text + error, TEXT_WIDTH)
+        text = self._shortened(entry.text + error)
         return replace(entry, text=text, location=self.locate(response.error_stack))
 
 
