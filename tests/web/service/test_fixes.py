@@ -33,6 +33,7 @@ def test_django(project):
     assert "sorted((source, target))" in fix_of(errors["move_carp"])
     assert "on_commit(partial(send_mail" in fix_of(errors["let_plot"])
     assert "after `Stable`" in fix_of(errors["board"])
+    assert "lock a parent row" in errors["like"]["help"]
     assert "after `hives`" in fix_of(errors["harvest"])
     assert "self.refresh_from_db()" in fix_of(errors["Silo.fill"])
     assert "farm_breed (name)" in fix_of(errors["add_breed"])
@@ -42,6 +43,7 @@ def test_django(project):
     for text in (before.summary, (farm.directory / "results/web.html").read_text()):
         assert "show neither this error nor a new one" in text
         assert "also handle this exception" in text
+        assert "a rollback will not undo" in text
         assert "no remedy has worked" in text
 
     after = run_with_fixes(farm)

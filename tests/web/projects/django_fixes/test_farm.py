@@ -1,5 +1,5 @@
 import pytest
-from farm.models import Archer, Gate, Hive, Plot, Pond, Silo, Stable, Trough, Well
+from farm.models import Archer, Club, Gate, Hive, Plot, Pond, Silo, Song, Stable, Trough, Well
 from farm.tasks import harvest
 
 pytestmark = pytest.mark.django_db
@@ -19,6 +19,11 @@ def test_move(client):
 
 def test_breed(client):
     client.post("/breeds", {"name": "Shire"})
+
+
+def test_like(client):
+    Club.objects.create()
+    client.post(f"/like/{Song.objects.create().pk}")
 
 
 def test_drain(client):

@@ -18,6 +18,7 @@ from fencepost.web.explanation.places import Step
 
 _JOIN = re.compile(r"\bJOIN\b")
 _ATOMIC = re.compile(r"(\w+\.)*atomic(\(.*\))?")
+_ROLLBACK = "check what the function does to files and other services, which a rollback will not undo"
 _ON_COMMIT_IN_TESTS = (
     "a test that runs in a transaction needs `captureOnCommitCallbacks(execute=True)` to see that call"
 )
@@ -66,7 +67,8 @@ class DjangoIdioms(Idioms):
             return None
         name, imports = function.imported("django.db", "transaction")
         instruction = f"put `@{name}.atomic` directly above `def {node.name}`"
-        return (function.edit(node.lineno, instruction, *imports, function.insert_before(node, f"@{name}.atomic")),)
+        decorator = function.insert_before(node, f"@{name}.atomic")
+        return (function.edit(node.lineno, instruction, *imports, decorator, caveats=(_ROLLBACK,)),)
 
     def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
         # PostgreSQL cannot lock the nullable side of a join.
@@ -144,7 +146,7 @@ class SqlAlchemyIdioms(Idioms):
                 return None
             end = function.end(call.func)
             flush = Splice(end - len("commit"), end, "flush")
-            edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush))
+            edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush, caveats=(_ROLLBACK,)))
         return tuple(edits)
 
     def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:

@@ -8,6 +8,7 @@ class Club(models.Model):
 class Archer(models.Model):
     club = models.ForeignKey(Club, models.CASCADE, null=True)
     points = models.IntegerField(default=0)
+    last_shot = models.TextField(default="")
 
 
 class Pond(models.Model):
@@ -29,6 +30,11 @@ class Stable(models.Model):
 
 class Horse(models.Model):
     stable = models.ForeignKey(Stable, models.CASCADE)
+
+
+class Song(models.Model):
+    likes = models.IntegerField(default=0)
+    fans = models.ManyToManyField(Club)
 
 
 class Breed(models.Model):

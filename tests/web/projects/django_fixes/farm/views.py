@@ -1,5 +1,7 @@
 """Each view has a bug for which the obvious remedy is not enough."""
 
+import time
+
 from django.core.mail import send_mail
 from django.db import transaction
 from django.db.models import F
@@ -7,14 +9,24 @@ from django.http import HttpResponse
 from django.shortcuts import get_object_or_404
 from django.urls import path
 
-from farm.models import Archer, Breed, Gate, Guest, Horse, Lease, Plot, Pond, Stable, Trough, Well
+from farm.models import Archer, Breed, Club, Gate, Guest, Horse, Lease, Plot, Pond, Song, Stable, Trough, Well
 
 
 @transaction.atomic
 def score(request, pk):
     archer = Archer.objects.select_related("club").get(pk=pk)
     archer.points += 10
+    archer.last_shot = f"tick {time.time() // 5 % 1000:.0f}"  # two runs in a row tend to agree on this
     archer.save()
+    return HttpResponse(archer.last_shot)
+
+
+def like(request, pk):
+    """The number is wrong, but the check is about a row that does not exist."""
+    song = Song.objects.get(pk=pk)
+    if not song.fans.exists():
+        song.fans.add(Club.objects.get())
+        Song.objects.update(likes=F("likes") + 1)
     return HttpResponse()
 
 
@@ -84,6 +96,7 @@ urlpatterns = [
     path("board/<int:pk>", board),
     path("breeds", add_breed),
     path("water/<int:pk>", water),
+    path("like/<int:pk>", like),
     path("drain", drain),
     path("enter/<int:pk>", enter),
 ]
