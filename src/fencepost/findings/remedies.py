@@ -109,8 +109,9 @@ _BY_KIND: Mapping[Kind, _Texts] = {
     Kind.CHECK_THEN_ACT: {
         **_STALE_READ,
         POSTGRESQL: (
-            "read what the check depends on with {lock}{provisos}; "
+            "read what the check depends on with {lock}; "
             "if that is one row, you can also claim it with a conditional update, and stop if that changes no row"
+            "{provisos}"
         ),
         None: "make the check and the write one atomic step",
     },
