@@ -13,10 +13,8 @@ from tests.test_layout import MODULES, ROOT, top_level_imports_of
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 EXTRAS = PROJECT["optional-dependencies"]
 ALWAYS_THERE = sys.stdlib_module_names | {"annotationlib", "fencepost"}  # Python 3.14 added the former
-FRAMEWORKS = {"django", "sqlalchemy"}
-"""An example that uses one of these is for readers who have it."""
 
-INSTALL_SENTENCE = re.compile(r"\[Install Fencepost\]\(install\.md\)([^.:]*)")
+OWN_EXTRA = re.compile(r"\.(?:\[(.*)\])?")
 INSTALL_COMMAND = re.compile(r"^pip install (.*)", re.MULTILINE)
 OWN_MODULE = re.compile(r"`(\w+)[\w/]*\.py`")
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -45,14 +43,13 @@ def test_the_package_imports_what_it_declares():
     assert required - imported == {"pytest_xdist"}  # users pass -n to pytest, which loads it
 
 
-@pytest.mark.parametrize("name", ["databases", "race", "web"])
+@pytest.mark.parametrize("name", ["check-files", "race", "web", "web-sqlalchemy"])
 def test_a_page_tells_the_reader_to_install_what_its_examples_import(name):
     page = (ROOT / "docs" / f"{name}.md").read_text()
     requirements = list(PROJECT["dependencies"])
-    for extra in re.findall(r"`(.*?)`", INSTALL_SENTENCE.search(page)[1]):
-        requirements += EXTRAS[extra]
-    for arguments in INSTALL_COMMAND.findall(page):
-        requirements += shlex.split(arguments)
-    available = ALWAYS_THERE | FRAMEWORKS | modules_of(requirements) | set(OWN_MODULE.findall(page))
+    for argument in shlex.split(" ".join(INSTALL_COMMAND.findall(page))):
+        own = OWN_EXTRA.fullmatch(argument)
+        requirements += (EXTRAS | {None: []})[own[1]] if own else [argument]
+    available = ALWAYS_THERE | modules_of(requirements) | set(OWN_MODULE.findall(page))
     imported = {module for example in PYTHON_BLOCK.findall(page) for module in imported_by(example)}
     assert imported - available == set()

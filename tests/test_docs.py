@@ -15,7 +15,7 @@ import fencepost
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
-FIRST_SECTIONS = ["docs/check-files.md#a-first-example", "docs/web.md#tutorial-django"]
+FIRST_PAGES = ["docs/check-files.md", "docs/race.md", "docs/web.md"]
 """A new user starts with these, so they are checked even without the slow tests."""
 PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"]
 
@@ -25,7 +25,7 @@ CODE_BLOCK = re.compile(
 TRAILING_FILE_NAME = re.compile(r"`([\w./]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(
-    r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: examined ).*\n", re.MULTILINE
+    r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: (examined|trying) ).*\n", re.MULTILINE
 )
 BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
@@ -33,7 +33,6 @@ EXPLORED_RACES = re.compile(r"(?<=; all schedules in ).*")  # how many are compl
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\((?P<path>[^)#:]*)(?:#(?P<anchor>[^)]+))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
-SECTION_START = re.compile(r"^(?=## )", re.MULTILINE)
 AUTODOC_DIRECTIVE = re.compile(r"^\.\. auto\w+:: ([\w.]+)", re.MULTILINE)
 
 HOME = "/home/me"
@@ -44,21 +43,16 @@ HIDDEN_VARIABLES = ("PYTEST_", "COV_", "GITHUB_", "FORCE_COLOR")
 """Prefixes of the environment variables that would change the output of a command."""
 
 
-def sections_of(page):
-    """Split a page at its second-level headings. The commands of each section run in a directory of their own."""
-    return SECTION_START.split((ROOT / page).read_text())
-
-
-def regenerate(section, directory, effort_if_valid=1):
-    """Return a section with the current output of the commands in its console blocks.
+def regenerate(page, directory, effort_if_valid=1):
+    """Return the text of a page with the current output of the commands in its console blocks.
 
     A code block whose introduction ends in a file name is saved as that file. A command sees the latest version above
     it or, if there is none, the first version below it. A block that shows the verdict ``valid`` runs with
     ``effort_if_valid``, since it has no bug to find.
     """
-    if "examples/" in section:  # otherwise pytest would collect them
+    if "examples/" in page:  # otherwise pytest would collect them
         (directory / "examples").symlink_to(ROOT / "examples")
-    for block in reversed(list(CODE_BLOCK.finditer(section))):
+    for block in reversed(list(CODE_BLOCK.finditer(page))):
         save_if_file(block, directory)
 
     def regenerate_block(block):
@@ -71,7 +65,7 @@ def regenerate(section, directory, effort_if_valid=1):
         transcripts = [transcript(command, directory) for command in COMMAND_LINE.findall(text)]
         return block[0].replace(text, "".join(transcripts))
 
-    return CODE_BLOCK.sub(regenerate_block, section)
+    return CODE_BLOCK.sub(regenerate_block, page)
 
 
 def save_if_file(block, directory):
@@ -94,8 +88,8 @@ def transcript(command, directory):
         text=True,
         check=False,
     )
-    output = PROGRESS_LINE.sub("", process.stdout + process.stderr)
-    return f"$ {command}\n{output.strip()}".strip().replace(str(directory), HOME) + "\n"
+    output = PROGRESS_LINE.sub("", process.stdout + process.stderr).lstrip("\n")
+    return f"$ {command}\n{output}".strip().replace(str(directory), HOME) + "\n"
 
 
 def normalized_lines(page):
@@ -114,29 +108,25 @@ def anchor_of(heading):
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
-SECTIONS_WITH_COMMANDS = {
-    f"{page}#{anchor_of(HEADING.search(section)[1])}": section
-    for page in PAGES
-    for section in sections_of(page)
-    if "```console" in section
-}
+PAGES_WITH_COMMANDS = [page for page in PAGES if "```console" in (ROOT / page).read_text()]
 
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "name",
-    [*FIRST_SECTIONS]
-    + [pytest.param(name, marks=pytest.mark.slow) for name in SECTIONS_WITH_COMMANDS if name not in FIRST_SECTIONS],
+    "page",
+    [page if page in FIRST_PAGES else pytest.param(page, marks=pytest.mark.slow) for page in PAGES_WITH_COMMANDS],
 )
-def test_commands_print_what_the_page_shows(name, tmp_path):
-    text = SECTIONS_WITH_COMMANDS[name]
+def test_commands_print_what_the_page_shows(page, tmp_path):
+    text = (ROOT / page).read_text()
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
 
 
-def test_the_readme_shows_the_finding_of_the_tutorial():
+@pytest.mark.parametrize(("start", "page"), [("error[", "docs/web.md"), ("seed ", "docs/lease-queue.md")])
+def test_the_readme_shows_the_findings_of_the_tutorials(start, page):
+    """``tests/harness/test_gate.py`` compares the second one with the real output."""
     blocks = CODE_BLOCK.finditer((ROOT / "README.md").read_text())
-    (finding,) = [block["text"] for block in blocks if block["text"].startswith("error[")]
-    assert finding in SECTIONS_WITH_COMMANDS["docs/web.md#tutorial-django"]
+    (finding,) = [block["text"] for block in blocks if block["text"].startswith(start)]
+    assert finding in (ROOT / page).read_text()
 
 
 @pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])
@@ -171,15 +161,11 @@ def test_the_api_page_has_every_fixture():
     assert fixtures <= documented_objects().keys()
 
 
-def update_pages(names):
-    """Each name is that of a page or, with an anchor, of one section."""
-    for name, section in SECTIONS_WITH_COMMANDS.items():
-        page = name.partition("#")[0]
-        if name in names or page in names:
-            with tempfile.TemporaryDirectory() as directory:
-                updated = regenerate(section, Path(directory))
-            (ROOT / page).write_text((ROOT / page).read_text().replace(section, updated))
+def update_page(path):
+    with tempfile.TemporaryDirectory() as directory:
+        path.write_text(regenerate(path.read_text(), Path(directory)))
 
 
 if __name__ == "__main__":
-    update_pages(sys.argv[1:] or PAGES)
+    for name in sys.argv[1:] or PAGES_WITH_COMMANDS:
+        update_page(ROOT / name)

@@ -14,7 +14,7 @@ import pytest
 import fencepost
 from tests.races.clients import postgres_clients
 
-PAGE = Path(__file__).parents[2] / "docs" / "race.md"
+PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 
 POSSIBLE = {
     "READ COMMITTED": {"PMP", "PMP-w", "P4", "G-single", "G-single-w", "G2-item", "G2"},

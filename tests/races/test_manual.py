@@ -1,4 +1,4 @@
-"""The recipes of ``docs/race.md`` pass with their locks, and fail without them, as the page says."""
+"""The examples of ``race`` in the manual pass with their locks, and fail without them."""
 
 import os
 import re
@@ -13,7 +13,8 @@ import fencepost
 
 pytestmark = pytest.mark.slow
 
-PAGE = (Path(__file__).parents[2] / "docs" / "race.md").read_text(encoding="utf-8")
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = "".join((DOCS / name).read_text(encoding="utf-8") for name in ("race.md", "race-reference.md"))
 FILES = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 
 SETTINGS = """

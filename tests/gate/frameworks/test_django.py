@@ -95,10 +95,10 @@ def test_a_connection_that_stays_open_is_explained(project, name):
         run_check(path, RACE)
 
 
-def test_the_manual_shows_the_check_files_that_are_tested():
-    manual = (ROOT / "docs" / "check-files.md").read_text()
+def test_the_manual_links_to_the_check_files_that_are_tested():
+    manual = (ROOT / "docs" / "check-file-reference.md").read_text()
     for path in PROJECT.parent.glob("*/check_shop.py"):
-        assert path.read_text() in manual
+        assert f"(../{path.relative_to(ROOT)})" in manual
 
 
 @pytest.mark.slow

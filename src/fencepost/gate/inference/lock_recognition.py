@@ -1,4 +1,12 @@
-"""Recognizes by serial runs that the handles of a check file hold a lock, whatever its functions are called."""
+"""Recognizes by serial runs that the handles of a check file hold a lock, whatever its functions are called.
+
+Two calls acquire and release a lock if all of this holds:
+
+- After one handle has made the first call, the same call on another is refused: it raises, returns a false value, or
+  returns another string. A semaphore may admit two handles.
+- After the holder has made the second call, the first one succeeds again.
+- The lock belongs to the handle: another handle cannot release it, or it ends with the holder's process.
+"""
 
 import contextlib
 from collections.abc import Iterator, Sequence

@@ -6,6 +6,9 @@ are made once under strace, which records what they write and sync, and in which
 call must be there completely or not at all, and a call that was once on all possible disks must stay there. A call
 may survive an earlier one only if the two are independent. A target that guarantees durability must not lose any call
 that returned.
+
+The record is simulated twice. The first time, nothing is safe until the target syncs it. The second time, the kernel
+has written everything before each call, as it normally has for data that is a minute old.
 """
 
 import contextlib

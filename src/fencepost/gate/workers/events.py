@@ -1,4 +1,10 @@
-"""The faults that can be injected into a worker, and the failpoints to which each applies."""
+"""The faults that can be injected into a worker, and the failpoints to which each applies.
+
+There is a failpoint after each statement: ``COMMIT #2`` follows the second ``COMMIT`` in any thread or process of the
+worker. In SQLite, a statement with rows has another one after those are fetched, named ``the answer to ...``. Each job
+has two, ``the start of job a`` and ``did a``. By default, each fault strikes after every write, and some faults also
+after certain reads. A ``BEGIN`` or ``ROLLBACK`` that a driver sends by itself is checked only if the user names it.
+"""
 
 from enum import StrEnum, auto
 

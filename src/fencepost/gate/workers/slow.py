@@ -1,4 +1,9 @@
-"""The technique ``slow``: a job outlasts its lease, while its own worker and a second one keep running."""
+"""The technique ``slow``: a job outlasts its lease, while its own worker and a second one keep running.
+
+The job stays within ``did`` until another worker starts it, or the lease has passed. Other threads and processes run
+meanwhile. Other tasks do so only if the job or its effect is a coroutine: a plain function blocks the event loop, and
+with it any heartbeat, as it would in production.
+"""
 
 from pathlib import Path
 from typing import NamedTuple

@@ -1,4 +1,9 @@
-"""Says which keys a command touches, by asking the server. Keys of the same name in two databases count as one."""
+"""Says which keys a command touches, by asking the server. Keys of the same name in two databases count as one.
+
+An attempt that changes nothing, such as ``SET NX`` on an existing key, is a read. A transaction also uses its watched
+keys, and ``KEYS`` or ``SCAN`` uses all. A script, ``SORT`` and any other command without keys conflict with every
+step, and so does any command while the process has a subscription.
+"""
 
 from collections.abc import Callable
 

@@ -1,6 +1,9 @@
 """Decides whether a change of the clock has broken a sequence of calls.
 
 The same calls are made with two steady clocks, the *controls*. Whatever their results have in common is expected.
+
+A difference is no bug if the model allows it, if it merely shows a time or an age, or if it depends on the calendar,
+as a daily quota does. After a step back, something may also happen later, such as the end of a lease.
 """
 
 import math

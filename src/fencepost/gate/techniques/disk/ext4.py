@@ -1,7 +1,23 @@
 """Simulate ext4 with its default options, which leaves fewer states after a power loss than POSIX allows.
 
-This never decides a verdict. It tells whether a finding needs another file system. The manual gives the
-rules and their sources. Where a source is unclear, the simulation allows the loss.
+This never decides a verdict. It tells whether a finding needs another file system. Where a source is unclear,
+the simulation allows the loss. With ``data=ordered``, ``auto_da_alloc`` and delayed allocation, the rules are:
+
+- Changes to names and permissions, and truncations, reach the disk in order. File data does not, so a new file can be
+  empty, and so can one that was truncated and written again.
+- Syncing a file or a directory also saves its own such changes and all earlier ones, but not the data of other files.
+- A file grows into a new block only after that block has been written. An append within the last block can leave
+  zeros, and a long append can end at any block boundary.
+- If a file with newly appended data is renamed over an existing file, its data is written first.
+- Sectors that are overwritten in place reach the disk in any order.
+
+They follow https://docs.kernel.org/admin-guide/ext4.html, but allow more in two cases, as a real ext4 does: a
+truncation can be committed before the new data is written, and so can the size after an append within the last block.
+
+These rules are no reason to ignore a finding. ``auto_da_alloc`` starts the write without waiting for it, and with the
+default ``dioread_nolock``, such a file has been reported to contain zeros after a crash:
+https://lore.kernel.org/r/20220901062657.1192732-1-yebin10@huawei.com. For how other file systems differ, see Pillai et
+al., "All File Systems Are Not Created Equal" (OSDI 2014).
 """
 
 from collections.abc import Iterator

@@ -3,6 +3,8 @@
 The process stops after each system call that may change a file, and a snapshot of the directory shows what has changed.
 So there is no need to model what the kernel does with descriptors, positions, links, forks and shared memory. Only
 syncs leave no trace in the files; they are read from the output of strace.
+
+``msync``, and writes with ``O_DSYNC`` or ``O_SYNC``, sync only the affected pages and the size of the file.
 """
 
 import contextlib

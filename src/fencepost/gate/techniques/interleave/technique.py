@@ -6,6 +6,17 @@ error.
 A check searches broadly first, as in the iterative context bounding of CHESS (see ``schedules.bounding``): most races
 need only one preemption, and what is hard to guess is the state and the calls. So every chosen race of two actors gets
 all its schedules with one preemption before the search goes deeper into any.
+
+The races are chosen in this order:
+
+1. The *essential pairs*: each outcome of the call with each operation, each behavior with all rivals that conflict
+   with it, and each scenario with its most promising rival. Further pairs follow, within a budget.
+2. A lease that expires while its holder is paused, and that another actor takes over.
+3. An actor with two or three calls, which can change a row and change it back.
+4. The same races with more preemptions, and lastly three actors.
+
+Actors start as threads. A failure counts only if it also occurs with a process for each actor, unless processes cannot
+run the schedule at all. If it does not, or if an actor waits for a lock in memory, the check starts over with those.
 """
 
 import contextlib
