@@ -47,6 +47,8 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.storage.interception.tracing import append_fault, prepend_fault
 
 MAX_SCENARIOS = 10
+# The first scenario of a read has an empty storage, so it alone cannot show whether the call uses a file.
+MIN_SCENARIOS = 2
 # Each injection starts strace, which takes tens of milliseconds, so a check tries only this many.
 INJECTIONS = 40
 SHORT_INJECTIONS = 10
@@ -65,8 +67,9 @@ class Syscalls(ScenarioTechnique):
 
     def run(self, context: CheckContext) -> None:
         require_strace(context.target.storage)
+        limit = max(MAX_SCENARIOS, math.ceil(MIN_SCENARIOS / context.effort))  # the effort scales it again
         with context.session:
-            scenarios = list(scenarios_with_first_open(context, MAX_SCENARIOS))
+            scenarios = list(scenarios_with_first_open(context, limit))
             if not scenarios:
                 raise Unsupported("no scenario reaches this operation")
             if not _inject_at_random(context, scenarios, SHORT_INJECTIONS if context.part == SHORT else INJECTIONS):

@@ -228,6 +228,16 @@ def test_a_call_that_touches_no_file_is_skipped(tmp_path):
     assert [result.message for result in results] == ["the call uses no file"]
 
 
+@needs_strace
+def test_a_low_effort_does_not_skip_a_read_that_finds_no_file_at_first(tmp_path):
+    without_model = CHECK_FILE.replace("MODEL = Word()", "").replace("write(file, word)", "write(file, word: str)")
+    (tmp_path / "word.py").write_text(without_model + REPLACED)
+    with Runner(tmp_path / "word.py") as runner:
+        (check,) = [check for check in runner.checks if (check.technique, check.part) == ("syscalls", "read")]
+        result = runner.run(replace(check, effort=0.1))
+    assert (result.status, result.message) == (Status.PASSED, "")
+
+
 def test_the_check_is_skipped_without_strace(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert {(result.message, *result.stats.by_key()) for result in run_check(tmp_path, REPLACED)} == {
