@@ -61,6 +61,7 @@ def test_sqlalchemy(project):
     assert "`flush()`; move" in fix_of(errors["bill"])
     assert "object_session(target).refresh(target" in fix_of(errors["pour"])
     assert "await session.refresh(oven" in fix_of(errors["heat"])
+    assert "flask.g.session.refresh(flask.g.sieve" in fix_of(errors["sift"])
     assert errors["turn"]["fix"] is None
 
     after = run_with_fixes(mill)

@@ -54,6 +54,10 @@ class Oven(Base):
     __tablename__ = "ovens"
 
 
+class Sieve(Base):
+    __tablename__ = "sieves"
+
+
 @app.post("/weigh")
 def weigh():
     with Session() as session:
@@ -83,6 +87,20 @@ def bill():
         smtplib.SMTP().sendmail("mill@example.com", ["ada@example.com"], "Your invoice")
         session.add(Invoice(amount=60))
         session.commit()
+    return ""
+
+
+def load_sieve():
+    flask.g.session = Session()
+    flask.g.sieve = flask.g.session.get(Sieve, 1)
+
+
+@app.post("/sift")
+def sift():
+    """Only Flask's ``g`` has the row, and the session."""
+    load_sieve()
+    flask.g.sieve.amount += 5
+    flask.g.session.commit()
     return ""
 
 

@@ -49,8 +49,8 @@ def watch_variables(function: FunctionName) -> Variables:
 
 
 def _variables(frame: FrameType) -> Iterator[Variable]:
-    values = _with_attributes(frame.f_locals)
     used = _with_attributes({name: frame.f_globals.get(name) for name in frame.f_code.co_names})
+    values = _with_attributes(frame.f_locals) | _attributes_of_g(used)
     first_names = {id(value): name for name, value in reversed(values.items())}
     for name, value in values.items():
         if name != first_names[id(value)]:
@@ -75,6 +75,15 @@ def _with_attributes(variables: Mapping[str, Any]) -> dict[str, Any]:
     for name, value in variables.items():
         values |= {f"{name}.{key}": each for key, each in _attributes(value).items() if str(key)[:1].isalpha()}
     return {name: _attributes(value).get("_wrapped", value) for name, value in values.items()}
+
+
+def _attributes_of_g(variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what Flask's ``g`` holds, if it is among the variables. A hook often loads a view's row into it."""
+    flask = sys.modules.get("flask")
+    if flask is None or not flask.has_app_context():
+        return {}
+    names = [name for name, value in variables.items() if value is flask.g]
+    return {f"{name}.{key}": flask.g.get(key) for name in names for key in flask.g if key[:1].isalpha()}
 
 
 def _attributes(value: object) -> dict[str, Any]:
