@@ -148,6 +148,19 @@ def test_a_race_is_not_complete_if_the_actors_share_other_state(execute, tmp_pat
     assert [f"the actors share {shared}," in message for message in messages] == ([True] if shared else [])
 
 
+def test_an_actor_can_open_a_file_whose_path_cannot_be_resolved(execute, tmp_path):
+    (tmp_path / "price").write_text("5")
+
+    def pay():
+        directory = Path(tempfile.mkdtemp(dir=tmp_path))
+        with contextlib.chdir(directory):
+            directory.rmdir()
+            price = Path("../price").read_text()
+        execute(f"UPDATE wallet SET balance = balance - {price}")
+
+    assert fencepost.race(pay, pay).complete
+
+
 def test_a_loop_of_equal_queries_does_not_hide_a_lost_update(execute):
     def pay():
         total = sum(execute("SELECT price FROM product")[0][0] for _ in range(30))

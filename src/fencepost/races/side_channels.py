@@ -103,8 +103,11 @@ class _Uses:
 
 def _canonical_path(file: FileArgument) -> str:
     """Resolve all but the last name. If that is a symbolic link, an actor may replace the link itself."""
-    directory, name = os.path.split(file.path())
-    return os.path.join(os.path.realpath(directory), name)
+    try:
+        directory, name = os.path.split(file.path())
+        return os.path.join(os.path.realpath(directory), name)
+    except OSError:  # from an audit hook, it would fail the actor's call
+        return str(file.file)
 
 
 @contextlib.contextmanager
