@@ -91,15 +91,24 @@ def test_an_interrupted_run_prints_what_it_found(tmp_path, signal_number):
     assert process.returncode == 1
 
 
-def test_the_results_are_written_even_if_the_reader_of_the_pipe_is_gone(tmp_path):
+def run_into_closed_pipe(directory, *command):
     reader, writer = os.pipe()
     os.close(reader)
+    variables = environment() | {"PYTHONUNBUFFERED": ""}
     process = subprocess.run(  # noqa: S603 - our own command
-        [*GATE, "racy.py::answers"], cwd=tmp_path, env=environment(), stdout=writer, stderr=subprocess.PIPE, check=False
+        command, cwd=directory, env=variables, stdout=writer, stderr=subprocess.PIPE, check=False
     )
     os.close(writer)
-    assert (process.returncode, process.stderr) == (2, b"")
+    return process.returncode, process.stderr
+
+
+def test_the_results_are_written_even_if_the_reader_of_the_pipe_is_gone(tmp_path):
+    assert run_into_closed_pipe(tmp_path, *GATE, "racy.py::answers") == (2, b"")
     assert written(tmp_path)["verdict"] == "valid"
+
+
+def test_output_that_is_still_buffered_causes_no_error_if_its_reader_is_gone(tmp_path):
+    assert run_into_closed_pipe(tmp_path, *COMMAND, "judge", "missing.jsonl", "--model", "missing.py") == (2, b"")
 
 
 def test_github_actions_gets_an_annotation(tmp_path):

@@ -35,10 +35,20 @@ def main() -> int:
     command, arguments, config = parse_command_line(sys.argv[1:])
     _prepare_process()
     try:
-        return _run(command, arguments, config)
+        exit_status = _run_and_report_errors(command, arguments, config)
+        sys.stdout.flush()
     except BrokenPipeError:
         # The reader is gone, as with ``| head``. Python flushes stdout at exit, which must not fail again.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return Verdict.UNKNOWN.exit_status
+    return exit_status
+
+
+def _run_and_report_errors(command: Command, arguments: argparse.Namespace, config: ProjectConfig) -> int:
+    try:
+        return _run(command, arguments, config)
+    except BrokenPipeError:
+        raise  # there is no one to report it to
     except ConfigError as error:
         _print_error(str(error), *printable_lines(indented(error.program)))
     except OSError as error:  # such as a missing directory
