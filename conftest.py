@@ -42,7 +42,7 @@ def _is_in_slice(item: pytest.Item, chosen: int) -> bool:
 
 def pytest_configure(config: pytest.Config) -> None:
     _make_seeds_repeatable(config)
-    _enable_ctrl_c()
+    _enable_signals()
 
 
 def _make_seeds_repeatable(config: pytest.Config) -> None:
@@ -55,13 +55,16 @@ def _make_seeds_repeatable(config: pytest.Config) -> None:
     config.add_cleanup(patch.undo)
 
 
-def _enable_ctrl_c() -> None:
-    """Restore the default handler of SIGINT, which some tests send.
+def _enable_signals() -> None:
+    """Restore the default handlers of SIGINT and SIGHUP, which some tests send.
 
-    A shell ignores SIGINT in a command that it starts with ``&``, and the processes of the tests would inherit that.
+    A shell ignores SIGINT in a command that it starts with ``&``, and ``nohup`` ignores SIGHUP. The processes of the
+    tests would inherit that.
     """
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:  # noqa: ARG001 - pytest passes it by name
