@@ -111,6 +111,13 @@ def test_output_that_is_still_buffered_causes_no_error_if_its_reader_is_gone(tmp
     assert run_into_closed_pipe(tmp_path, *COMMAND, "judge", "missing.jsonl", "--model", "missing.py") == (2, b"")
 
 
+@pytest.mark.parametrize("redirection", [">/dev/full", ">&-"])
+def test_output_that_cannot_be_written_does_not_look_like_a_finding(tmp_path, redirection):
+    command = [*COMMAND, "judge", "missing.jsonl", "--model", "missing.py"]
+    process = run(tmp_path, "sh", "-c", f'exec "$@" {redirection}', "sh", *command, PYTHONUNBUFFERED="")
+    assert (process.returncode, process.stderr) == (2, "")
+
+
 def test_github_actions_gets_an_annotation(tmp_path):
     output = run(tmp_path, *GATE, FAILING_CHECK, GITHUB_ACTIONS="true", GITHUB_WORKSPACE=str(tmp_path)).stdout
     (command,) = re.findall(r"^::.*", output, re.MULTILINE)

@@ -36,9 +36,11 @@ def main() -> int:
     _prepare_process()
     try:
         exit_status = _run_and_report_errors(command, arguments, config)
-        sys.stdout.flush()
-    except BrokenPipeError:
-        # The reader is gone, as with ``| head``. Python flushes stdout at exit, which must not fail again.
+        if sys.stdout is not None:  # it is None if the command was started with stdout closed
+            sys.stdout.flush()
+    except OSError:
+        # The output cannot be written, because the disk is full or the reader is gone, as with ``| head``.
+        # Python flushes stdout at exit, which must not fail again.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return Verdict.UNKNOWN.exit_status
     return exit_status
