@@ -56,7 +56,7 @@ def _make_seeds_repeatable(config: pytest.Config) -> None:
 
 
 def _enable_signals() -> None:
-    """Restore the default handlers of SIGINT and SIGHUP, which some tests send.
+    """Let SIGINT and SIGHUP reach the processes to which some tests send them.
 
     A shell ignores SIGINT in a command that it starts with ``&``, and ``nohup`` ignores SIGHUP. The processes of the
     tests would inherit that.
@@ -64,7 +64,8 @@ def _enable_signals() -> None:
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, signal.SIG_DFL)
+        # With a handler that does nothing, pytest still survives a hangup, and its subprocesses get the default.
+        signal.signal(signal.SIGHUP, lambda *_: None)
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:  # noqa: ARG001 - pytest passes it by name
