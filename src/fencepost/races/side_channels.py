@@ -106,7 +106,8 @@ def _canonical_path(file: FileArgument) -> str:
     try:
         directory, name = os.path.split(file.path())
         return os.path.join(os.path.realpath(directory), name)
-    except OSError:  # from an audit hook, it would fail the actor's call
+    except OSError:
+        # This runs in an audit hook, so an exception would be raised in the actor's own call. Use the path as given.
         return str(file.file)
 
 

@@ -62,7 +62,7 @@ def test_a_read_that_is_torn_only_in_a_later_scenario_is_found(seed, suffix, tmp
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)  # it runs thousands of schedules, which takes minutes on a busy machine
+@pytest.mark.timeout(900)  # it can take more than the default five minutes on a busy machine
 def test_each_chosen_scenario_gets_all_schedules_with_one_preemption(tmp_path):
     result = check_source(
         tmp_path, FIXED_BLOG + WRITES_IN_EACH_FIRST_CALL, Check("interleave", "show", seed=1, effort=0.5)

@@ -67,7 +67,8 @@ class Syscalls(ScenarioTechnique):
 
     def run(self, context: CheckContext) -> None:
         require_strace(context.target.storage)
-        limit = max(MAX_SCENARIOS, math.ceil(MIN_SCENARIOS / context.effort))  # the effort scales it again
+        # The context multiplies this limit by the effort, so the minimum is divided by it first.
+        limit = max(MAX_SCENARIOS, math.ceil(MIN_SCENARIOS / context.effort))
         with context.session:
             scenarios = list(scenarios_with_first_open(context, limit))
             if not scenarios:
