@@ -19,7 +19,9 @@ settings.register_profile("untimed", settings(), deadline=None, suppress_health_
 settings.load_profile("untimed")
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    if not pluginmanager.has_plugin("timeout"):  # the harness runs without it
+        parser.addini("timeout", "ignored without pytest-timeout")
     parser.addoption(
         "--slice",
         metavar="COMMIT",

@@ -1,74 +1,58 @@
-"""The command of ``tox run -e gate``: the lease queue's harness, and then the engine, with one seed.
+"""The command of ``tox run -e gate``: first ``python -m stateful_tests``, and then the engine, with one seed.
 
-The arguments are those of ``fencepost gate``. If the harness passes, the engine prints its report as usual. If not, one
-bug has usually failed many checks, so the output shows the clearest failure, and a line for each of the others.
+The arguments are those of ``fencepost gate``. If the harness passes, the engine prints its report as usual. If not, the
+engine has usually found the same bug many times, so each of its errors gets only a line.
 """
 
 import argparse
-import contextlib
 import os
 import re
-import signal
+import shlex
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn, TextIO
+from typing import NoReturn
 
 sys.path.insert(0, str(Path(__file__).parents[1]))  # the harness is not installed
 
-from harness import Failure, Harness, Tally
-
 from chaos.targets import Target, selected_targets
 from fencepost.base.errors import ConfigError
-from fencepost.base.text import one_line, printable_lines
+from fencepost.base.text import one_line, printable
 from fencepost.cli.options import GateOptions
 from fencepost.cli.parser import parse_command_line
 from fencepost.gate.report.files import create_results_directory
 from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES
+from stateful_tests import __main__ as harness
 
 ENGINE = (sys.executable, "-P", "-m", "fencepost", "gate")
-LOG_NAME = "gate.log"
 PYTEST_SELECTION = re.compile(r"--co$|--collect-?only|--deselect|-m|[^-].*\.py(::|$)")
 """An argument that the engine passes on to pytest, and that selects checks."""
 ENGINE_HEADLINE = re.compile(r"error(\[.*?\])?: ")
-EXIT_INTERRUPTED = 128 + signal.SIGINT  # as shells report it
-
-# With these, the whole output has at most about 60 lines.
-MAX_DETAILS = 26
-MAX_OTHERS = 8  # lines for the other failures of the harness; those of the engine get as many
-MAX_WIDTH = 200
-NAME_WIDTH = 16
 
 
-def main(words: list[str]) -> int:
+def main(all_words: list[str]) -> int:
     """Run the gate, and return its exit status."""
-    seed, words = take_seed(words)
+    seed, words = take_seed(all_words)
     words = words or ["--strict"]
     _, arguments, config = parse_command_line(["gate", *words])
     options = GateOptions.from_arguments(arguments, config)
+    if os.environ.get("TOX_ENV_NAME") == "gate" and checks_other_files(options):
+        command = shlex.join(["tox", "run", "-e", "gate-full", "--", *all_words])
+        print(one_line(f"note: if a database driver or a framework is missing, run: {command}"), flush=True)
     targets = [] if selects_checks(options) else harness_targets(options)
     if not targets:
         become_engine(words if seed is None else [f"--seed={seed}", *words])
 
     if seed is None:
         seed = random_seed() if options.seed is None else options.seed
-    print(f"seed {seed} (--seed {seed} repeats this run)", flush=True)
     words = [f"--seed={seed}", *words]
-    results = Path(options.results)
-    create_results_directory(results)
-    with (results / LOG_NAME).open("w", buffering=1, encoding="utf-8", errors="backslashreplace") as log:
-        run = Run(log)
-        try:
-            run.run_harness(Harness(targets, seed, options.strict, options.jobs, results))
-            if not run.failures:
-                become_engine(words)
-            status = run.run_engine(words, in_full=wants_engine_output(options))
-        finally:  # also after Ctrl-C
-            run.print_failures()
+    create_results_directory(Path(options.results))
+    if harness.main(harness_arguments(options, targets, seed), printable) == harness.EXIT_PASSED:
+        become_engine(words)
+
+    status = Verdict.INVALID.exit_status if options.exit_first else run_engine_briefly(words, options)
     # If the engine cannot judge a file, the status says so, as it would without the harness.
     verdict = Verdict.INVALID if status in (Verdict.VALID.exit_status, Verdict.INVALID.exit_status) else Verdict.UNKNOWN
     print(f"verdict: {verdict.value}")
@@ -81,6 +65,13 @@ def take_seed(words: list[str]) -> tuple[int | None, list[str]]:
     parser.add_argument("--seed", "--hypothesis-seed", type=int)
     known, others = parser.parse_known_args(words)
     return known.seed, others
+
+
+def checks_other_files(options: GateOptions) -> bool:
+    """Return whether a file is named that may need more packages than ``worker.py`` and ``client.py`` do."""
+    files = [name.partition("::")[0] for name in [*options.selections, options.worker, options.client] if name]
+    shipped = {target.file.resolve() for target in selected_targets(None, None)}
+    return any(Path(file).resolve() not in shipped for file in files)
 
 
 def selects_checks(options: GateOptions) -> bool:
@@ -110,110 +101,57 @@ def harness_targets(options: GateOptions) -> list[Target]:
     return targets
 
 
+def harness_arguments(options: GateOptions, targets: list[Target], seed: int) -> list[str]:
+    arguments = [f"--seed={seed}", f"--results={options.results}", f"-n={options.jobs}"]
+    arguments += [f"--{target.name}={target.file}" for target in targets]
+    if options.strict:
+        arguments.append("--strict")
+    if options.exit_first:
+        arguments.append("-x")
+    return arguments
+
+
 def become_engine(words: list[str]) -> NoReturn:
     """Replace this process, so that the engine gets the signal if the job is canceled, and can clean up."""
     os.execv(sys.executable, [*ENGINE, *words])  # noqa: S606 - our own module
 
 
-class Run:
-    """Prints a row for each part of the gate, and collects the failures. All other output goes to a log."""
-
-    def __init__(self, log: TextIO) -> None:
-        self._log = log
-        self._terminal = sys.stdout
-        self._engine_errors: list[str] = []
-        self.failures: list[Failure] = []
-
-    def run_harness(self, harness: Harness) -> None:
-        with contextlib.redirect_stdout(self._log), contextlib.redirect_stderr(self._log):
-            self.failures = harness.untestable_files()
-            if not self.failures:
-                self._run_part("regressions", harness.run_regressions)
-                self._run_part("stateful_tests", harness.run_stateful_tests)
-                self._run_part("chaos", harness.run_chaos)
-
-    def _run_part(self, name: str, part: Callable[[Tally], None]) -> None:
-        started = time.monotonic()
-        tally = Tally(on_progress=lambda tally: self._show_progress(name, str(tally)))
+def run_engine_briefly(words: list[str], options: GateOptions) -> int:
+    """Run the engine, which writes its reports, and return its exit status. Its full output goes to the log."""
+    print("\nthe engine now runs, and writes its reports; -x would have stopped here", flush=True)
+    with subprocess.Popen(  # noqa: S603 - our own module
+        [*ENGINE, *words, "--color=no"],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        errors="replace",
+        process_group=0,  # or it would get a Ctrl-C twice, and the second would interrupt its cleanup
+    ) as engine:
         try:
-            part(tally)
-        finally:
-            self.failures += sorted(tally.failures, key=lambda failure: failure.name)  # xdist reports in any order
-        self._print_row(name, str(tally), started)
-
-    def run_engine(self, words: list[str], *, in_full: bool) -> int:
-        """Run the engine, which writes its reports, and return its exit status."""
-        started = time.monotonic()
-        self._show_progress("engine", "running; Ctrl-C shows the failures so far")
-        with subprocess.Popen(  # noqa: S603 - our own module
-            [*ENGINE, *words, "--color=no"],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            errors="replace",
-            process_group=0,  # or it would get a Ctrl-C twice, and the second would interrupt its cleanup
-        ) as engine:
-            try:
-                output, _ = engine.communicate()
-            except KeyboardInterrupt:
-                engine.terminate()
-                self._log.write(engine.communicate()[0])
-                raise
-        self._log.write(output)
-        lines = output.splitlines()
-        self._engine_errors = [f"engine: {line}" for line in lines if ENGINE_HEADLINE.match(line)]
-        self._print_row("engine", "failed" if engine.returncode else "passed", started)
-        for line in lines:
-            if in_full or line.startswith("::"):  # an annotation for GitHub Actions
-                print(line)
-        return engine.returncode
-
-    def print_failures(self) -> None:
-        if not self.failures:
-            return
-        clearest, *others = sorted(self.failures, key=lambda failure: (failure.evidence, len(failure.details)))
-        lines = ["", f"error: {clearest.problem}", f"  --> {clearest.name}", *shorten_details(clearest.details)]
-        lines.append(f"reproduce: {clearest.command}")
-        if others or self._engine_errors:
-            lines += ["", "also failed:"]
-            lines += shorten_list([f"{failure.name}: {failure.problem}" for failure in others])
-            lines += shorten_list(self._engine_errors)
-        print(*printable_lines([*lines, "", f"full output: {self._log.name}"]), sep="\n", flush=True)
-
-    def _show_progress(self, name: str, text: str) -> None:
-        if self._terminal.isatty():
-            print(f"\r\x1b[K{name:<{NAME_WIDTH}}{text}", end="", file=self._terminal, flush=True)
-
-    def _print_row(self, name: str, text: str, started: float) -> None:
-        erase = "\r\x1b[K" if self._terminal.isatty() else ""
-        seconds = time.monotonic() - started
-        print(f"{erase}{name:<{NAME_WIDTH}}{text} in {seconds:.0f} s", file=self._terminal, flush=True)
+            output, _ = engine.communicate()
+        except KeyboardInterrupt:
+            engine.terminate()
+            append_to_log(engine.communicate()[0], options)
+            raise
+    append_to_log(output, options)
+    lines = output.splitlines()
+    print(f"{'engine':<{harness.NAME_WIDTH}}{'failed' if engine.returncode else 'passed'}")
+    if not wants_engine_output(options):
+        annotations = [line for line in lines if line.startswith("::")]  # for GitHub Actions
+        lines = [*harness.shorten_list(list(filter(ENGINE_HEADLINE.match, lines))), *annotations]
+    for line in lines:
+        print(line)
+    return engine.returncode
 
 
-def shorten_details(lines: list[str]) -> list[str]:
-    """Leave out the middle of a long report. Its end has the last calls, or the error."""
-    if len(lines) <= MAX_DETAILS:
-        return lines
-    head = MAX_DETAILS // 4
-    return [*lines[:head], "    ...", *lines[head + 1 - MAX_DETAILS :]]
-
-
-def shorten_list(items: list[str]) -> list[str]:
-    lines = [f"  {item}" if len(item) <= MAX_WIDTH else f"  {item[:MAX_WIDTH]}..." for item in items]
-    if len(lines) > MAX_OTHERS:
-        lines[MAX_OTHERS - 1 :] = [f"  and {len(lines) - MAX_OTHERS + 1} more"]
-    return lines
+def append_to_log(text: str, options: GateOptions) -> None:
+    with Path(options.results, harness.LOG_NAME).open("a", encoding="utf-8", errors="backslashreplace") as log:
+        log.write(text)
 
 
 if __name__ == "__main__":
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is not signal.SIG_IGN:  # as under `nohup`
-            signal.signal(number, signal.default_int_handler)  # clean up as on Ctrl-C
     try:
-        sys.exit(main(sys.argv[1:]))
-    except KeyboardInterrupt:
-        print("interrupted", file=sys.stderr)
-        sys.exit(EXIT_INTERRUPTED)
-    except (ConfigError, OSError) as error:
+        harness.exit_with(lambda: main(sys.argv[1:]))
+    except ConfigError as error:
         print(one_line(f"error: {error}"), file=sys.stderr)
         sys.exit(Verdict.UNKNOWN.exit_status)

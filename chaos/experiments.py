@@ -18,8 +18,11 @@ from chaos.process import TIMEOUT_S, Failure, Paused, Process, Raised, Result, R
 from chaos.servers import HOST, Publisher, Receiver, post, running
 from chaos.targets import Call, Fault, Target, Worker
 from chaos.trial import Trial, new_trial
+from model.arguments import History
+from model.operations import Operation
 
-MAX_WARM_UP_CALLS = 12
+MAX_WALK_LENGTH = 20
+MAX_WALKS = 2000  # for each shipped operation, about one walk in ten ends in a suitable call
 
 # For ``claim_concurrently`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
 JOB_ID = "snack"
@@ -38,27 +41,17 @@ BOB_CLAIMS = Call("claim", "bob", START_MS, LEASE_MS)
 # A SIGKILL at a fault hook
 
 
-def kill_at_hook(target: Target, operation: str, hook: str, rounds: int, random: Random) -> str:
+def kill_at_hook(target: Target, operation: Operation, hook: str, rounds: int, random: Random) -> str:
     """Kill a process at a hook. Its call must be atomic, and another process must be able to continue."""
-    is_committed = target.model.HOOKS[operation][hook]
     for _ in range(rounds):
         *setup, fatal_call = _random_calls_ending_in(operation, target, random)
         with new_trial(target) as trial:
-            _crash(trial, setup, fatal_call, hook)
-            if is_committed:
-                trial.apply_to_model(fatal_call)
+            with trial.start_process() as victim:
+                for call in setup:
+                    trial.check_call(victim, call)
+                trial.kill_during(victim, fatal_call, hook)
             _recover(trial, fatal_call)
-    return f"{'committed' if is_committed else 'rolled back'} in {rounds} of {rounds} kills"
-
-
-def _crash(trial: Trial, setup: list[Call], fatal_call: Call, hook: str) -> None:
-    with trial.start_process() as victim:
-        for call in setup:
-            trial.check_call(victim, call)
-        trial.log(f"{fatal_call}, to be killed at {hook}")
-        victim.begin(fatal_call)
-        victim.run_to_hook(hook)
-        trial.kill(victim)
+    return f"{'committed' if operation.hooks[hook] else 'rolled back'} in {rounds} of {rounds} kills"
 
 
 def _recover(trial: Trial, fatal_call: Call) -> None:
@@ -69,23 +62,27 @@ def _recover(trial: Trial, fatal_call: Call) -> None:
         trial.check_call(survivor, trial.target.next_write(trial.state))
 
 
-def _random_calls_ending_in(operation: str, target: Target, random: Random) -> list[Call]:
-    """Return a random sequence of calls that all change the model's state. The last one is of this operation."""
-    warm_up_calls = random.randint(0, MAX_WARM_UP_CALLS)
-    state = target.model.State()
-    now_ms = 0
-    calls = []
-    while True:
-        now_ms += random.randint(0, 3)
-        call = target.random_call(state, now_ms, random)
-        after, result = target.predict(state, call)
-        if after == state:
-            continue
-        state = after
-        calls.append(call)
-        reaches_hooks = result is not None  # a claim that only quarantines jobs reaches none
-        if len(calls) > warm_up_calls and call.operation == operation and reaches_hooks:
-            return calls
+def _random_calls_ending_in(wanted: Operation, target: Target, random: Random) -> list[Call]:
+    """Return a short random sequence of calls that all change the model's state. The last reaches the wanted hooks."""
+    transactions = [operation for operation in target.operations if operation.is_transaction]
+    for _ in range(MAX_WALKS):
+        history = History(target.model.State())
+        calls = []
+        for _ in range(random.randint(0, MAX_WALK_LENGTH)):
+            operation = random.choice([each for each in transactions if each.is_worth_trying(history)])
+            call = Call.pick(operation, history, random.choice)
+            advanced = target.advance(history, call)
+            if advanced.state != history.state:
+                calls.append(call)
+                history = advanced
+        if wanted.is_worth_trying(history):
+            call = Call.pick(wanted, history, random.choice)
+            if call.hooks(history.state):
+                return [*calls, call]
+    raise Failure(
+        f"in {MAX_WALKS} random sequences, no call of {wanted.name} has changed the state of the model; "
+        "check its model, and its arguments and needs in model/operations.py"
+    )
 
 
 # A SIGKILL while the tables are created

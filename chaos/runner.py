@@ -61,10 +61,10 @@ def experiments_on(target: Target, seed: int, rounds: int = DEFAULT_ROUNDS) -> I
     def experiment(name: str, function: Callable[..., str], *arguments: object) -> Experiment:
         return Experiment(target, name, seed, rounds, partial(function, target, *arguments))
 
-    for operation, hooks in target.model.HOOKS.items():
-        for hook in hooks:
-            name = f"SIGKILL {operation} at {hook}"
-            random = Random(f"{seed} {operation} {hook}")  # one each, so that an experiment makes the same calls alone
+    for operation in target.operations:
+        for hook in operation.hooks:
+            name = f"SIGKILL {operation.name} at {hook}"
+            random = Random(f"{seed} {name}")  # one each, so that an experiment makes the same calls alone
             yield experiment(name, experiments.kill_at_hook, operation, hook, rounds, random)
     yield experiment("SIGKILL while creating the tables", experiments.kill_while_creating)
     yield experiment("SIGKILL leaves a hot journal", experiments.leave_hot_journal)

@@ -1,18 +1,21 @@
-"""The two programs under test: how to call them, how to read their tables, and which random calls to run."""
+"""The two programs under test: how to load them, how to call them, and how to read their tables."""
 
 import sqlite3
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from functools import cache
+from itertools import takewhile
 from pathlib import Path
-from random import Random
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any, ClassVar, Self
 
 from model import client as client_model
 from model import worker as worker_model
+from model.arguments import History
+from model.operations import OPERATIONS, QUEUE, RECEIVER, Choose, Operation
 
 PROJECT_ROOT = Path(__file__).parents[1]
 
@@ -32,36 +35,70 @@ class RealCall:
         self.keywords = keywords
 
     def __str__(self) -> str:
+        return f"{self.function}({self._arguments_after('con')})"
+
+    def __repr__(self) -> str:
+        return f"RealCall({self._arguments_after(literal(self.function))})"
+
+    def _arguments_after(self, first: str) -> str:
         keywords = [f"{name}={literal(value)}" for name, value in self.keywords.items()]
-        return f"{self.function}({', '.join(['con', *map(literal, self.arguments), *keywords])})"
+        return ", ".join([first, *map(literal, self.arguments), *keywords])
 
 
 class Call:
-    """An operation of a model, with its arguments."""
+    """An operation of a model, with its arguments. If ``killed_at`` names a hook, the call gets SIGKILL there."""
 
-    def __init__(self, operation: str, *arguments: Any) -> None:
+    def __init__(self, operation: str, *arguments: Any, killed_at: str | None = None) -> None:
         self.operation = operation
         self.arguments = arguments
+        self.killed_at = killed_at
+
+    @classmethod
+    def pick(cls, operation: Operation, history: History, choose: Choose) -> Self:
+        """Return a call that is worth trying after this history."""
+        return cls(operation.name, *operation.pick_arguments(history, choose))
 
     def __repr__(self) -> str:
-        return str(self.real())
+        text = self.operation if self is REOPEN else str(self.real())
+        return f"{text}, to be killed at {self.killed_at}" if self.killed_at else text
+
+    def with_kill(self, hook: str | None) -> "Call":
+        return Call(self.operation, *self.arguments, killed_at=hook)
+
+    def hooks(self, state: State) -> Mapping[str, bool]:
+        """Return the hooks that the call reaches in this state, and whether its change is committed by each."""
+        return OPERATIONS[self.operation].hooks_reached(state, self.arguments)
+
+    def as_it_happens(self, state: State) -> "Call":
+        """Return the call without its kill if it does not reach that hook in this state, as when it is refused."""
+        return self.with_kill(None) if self.killed_at and not self.hooks(state) else self
+
+    @property
+    def now_ms(self) -> int | None:
+        """The time at which the call ends, if it has one."""
+        return None if self is REOPEN else OPERATIONS[self.operation].time_in(self.arguments)
+
+    def by_name(self) -> dict[str, Any]:
+        """Return the arguments as the program takes them, by the names of its parameters."""
+        values: dict[str, Any] = {}
+        for argument, value in zip(OPERATIONS[self.operation].arguments, self.arguments, strict=True):
+            name, _, key = argument.name.partition(".")
+            if key:
+                values.setdefault(name, {})[key] = value
+            else:
+                values[name] = value._asdict() if isinstance(value, worker_model.Lease) else value
+        return values
 
     def real(self) -> RealCall:
         """Return the same call as the program takes it. Numbers get their names, so that a report is easy to read."""
-        match self.operation, self.arguments:
-            case "enqueue", (job_id, qty, now_ms, ttl_ms, max_attempts):
-                event = {"id": job_id, "qty": qty}
-                return RealCall("enqueue", event, now_ms=now_ms, ttl_ms=ttl_ms, max_attempts=max_attempts)
-            case "claim", (owner, now_ms, lease_ms):
-                return RealCall("claim", owner, now_ms=now_ms, lease_ms=lease_ms)
-            case "finish", (ticket, outcome, now_ms, delay_ms):
-                return RealCall("finish", ticket._asdict(), outcome, now_ms=now_ms, delay_ms=delay_ms)
-            case "redrive", (job_id, now_ms, ttl_ms, note):
-                return RealCall("redrive", job_id, now_ms=now_ms, ttl_ms=ttl_ms, note=note)
-            case "apply_event", (seq, delta):
-                return RealCall("apply_event", seq=seq, delta=delta)
-            case _:
-                return RealCall(self.operation, *self.arguments)
+        keywords = self.by_name()
+        unnamed = takewhile(lambda name: not isinstance(keywords[name], int), list(keywords))
+        arguments = [keywords.pop(name) for name in unnamed]
+        return RealCall(self.operation, *arguments, **keywords)
+
+
+REOPEN = Call("reopen")
+"""Closes the connection and opens a new one. In the model, nothing happens."""
 
 
 def literal(value: object) -> str:
@@ -76,6 +113,7 @@ class Target(ABC):
     file: Path
     name: ClassVar[str]
     model: ClassVar[ModuleType]
+    operations: ClassVar[Sequence[Operation]]
     opener: ClassVar[str]
     """The name of the function that opens a database."""
 
@@ -84,6 +122,12 @@ class Target(ABC):
         """The project's own solution."""
         return cls(PROJECT_ROOT / f"{cls.name}.py")
 
+    @classmethod
+    def of(cls, module: ModuleType) -> Self:
+        """The file from which a module was loaded."""
+        assert module.__file__ is not None
+        return cls(Path(module.__file__))
+
     def load(self) -> ModuleType:
         """Run the file as a new module. An ordinary import would leave a ``__pycache__`` next to it."""
         if str(self.file.parent) not in sys.path:  # it may import the modules next to it
@@ -91,15 +135,25 @@ class Target(ABC):
         module = ModuleType(f"{self.name}_under_test")
         module.__file__ = str(self.file)
         sys.modules[module.__name__] = module  # dataclasses look their module up there
-        code = compile(self.file.read_bytes(), self.file, "exec", dont_inherit=True)
+        code = _compiled(self.file, self.file.read_bytes())
         exec(code, vars(module))  # noqa: S102 - this file is the code under test
         return module
 
     @classmethod
     def predict(cls, state: State, call: Call) -> tuple[State, object]:
-        """Return the state after the call and its result, according to the model."""
-        after, result = getattr(cls.model, call.operation)(state, *call.arguments)
+        """Return the state after the call and its result, according to the model. A killed call has no result."""
+        if call is REOPEN:
+            return state, None
+        after, result = OPERATIONS[call.operation].model(state, *call.arguments)
+        if hook := call.as_it_happens(state).killed_at:
+            return (after if call.hooks(state)[hook] else state), None
         return after, (result._asdict() if isinstance(result, worker_model.Lease) else result)
+
+    @classmethod
+    def advance(cls, history: History, call: Call) -> History:
+        """Return the history after the call, according to the model."""
+        after, _ = cls.predict(history.state, call)
+        return history.at(call.now_ms).followed_by(after)
 
     @classmethod
     def read_committed(cls, database: Path) -> State:
@@ -113,20 +167,16 @@ class Target(ABC):
         con: sqlite3.Connection = getattr(module, cls.opener)(str(database))
         return con
 
-    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault | None) -> object:
+    @staticmethod
+    def perform(module: ModuleType, con: sqlite3.Connection, call: RealCall, fault: Fault | None) -> object:
         """Run the call on the module under test. The arguments are positional here, which checks their order."""
-        real = call.real()
-        hook = {"fault": fault} if call.operation in self.model.HOOKS else {}
-        return getattr(module, real.function)(con, *real.arguments, *real.keywords.values(), **hook)
+        hook = {"fault": fault} if OPERATIONS[call.function].hooks else {}
+        return getattr(module, call.function)(con, *call.arguments, *call.keywords.values(), **hook)
 
     @staticmethod
     @abstractmethod
     def read(con: sqlite3.Connection) -> State:
         """Read the rows with plain SQL."""
-
-    @abstractmethod
-    def random_call(self, state: State, now_ms: int, random: Random) -> Call:
-        """Return a call that is likely to change this state."""
 
     @abstractmethod
     def next_write(self, state: State) -> Call:
@@ -138,6 +188,7 @@ class Worker(Target):
 
     name = "worker"
     model: ClassVar[ModuleType] = worker_model
+    operations: ClassVar[Sequence[Operation]] = QUEUE
     opener = "open_queue"
 
     @staticmethod
@@ -150,24 +201,6 @@ class Worker(Target):
             redrives=tuple(worker_model.Audit(seq, *row[1:]) for seq, row in audits),
         )
 
-    def random_call(self, state: State, now_ms: int, random: Random) -> Call:
-        # Times are short, so that leases and deadlines run out within a few calls.
-        ttl_ms = random.randint(1, 30)
-        lease_ms = random.randint(1, 10)
-        delay_ms = random.randint(0, 5)
-        new_id = f"job{len(state.jobs) + 1}"
-        calls = [
-            Call("enqueue", new_id, random.randint(1, 1000), now_ms, ttl_ms, random.randint(1, 3)),
-            Call("claim", random.choice(["alice", "bob"]), now_ms, lease_ms),
-        ]
-        for job in state.jobs:
-            if job.status == "leased":
-                ticket = worker_model.Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
-                calls.append(Call("finish", ticket, random.choice(["ok", "retry", "permanent"]), now_ms, delay_ms))
-            elif job.status == "dead":
-                calls.append(Call("redrive", job.id, now_ms, ttl_ms, "chaos"))
-        return random.choice(calls)
-
     def next_write(self, state: State) -> Call:
         qty, now_ms, ttl_ms, max_attempts = 1, 0, 1, 1
         return Call("enqueue", f"job{len(state.jobs) + 1}", qty, now_ms, ttl_ms, max_attempts)
@@ -178,6 +211,7 @@ class Client(Target):
 
     name = "client"
     model: ClassVar[ModuleType] = client_model
+    operations: ClassVar[Sequence[Operation]] = RECEIVER
     opener = "open_store"
 
     @staticmethod
@@ -188,12 +222,6 @@ class Client(Target):
             checkpoint=tuple(client_model.Checkpoint(*row) for row in checkpoint),
             ledger=tuple(client_model.Entry(*row) for row in ledger),
         )
-
-    def random_call(self, state: State, now_ms: int, random: Random) -> Call:  # noqa: ARG002 - events have no time
-        seq = len(state.ledger)
-        delta = random.randint(-client_model.MAX_DELTA, client_model.MAX_DELTA)
-        line = client_model.format_line(seq, delta)
-        return random.choice([Call("apply_event", seq, delta), Call("consume_line", line)])
 
     def next_write(self, state: State) -> Call:
         return Call("apply_event", len(state.ledger), 1)
@@ -207,6 +235,12 @@ def selected_targets(worker: Path | str | None, client: Path | str | None) -> li
     if client:
         targets.append(Client(Path(client)))
     return targets or [Worker.shipped(), Client.shipped()]
+
+
+@cache
+def _compiled(file: Path, source: bytes) -> CodeType:
+    """Compile a file once, also for the processes that are forked later."""
+    return compile(source, file, "exec", dont_inherit=True)
 
 
 def select(con: sqlite3.Connection, query: str) -> list[Any]:

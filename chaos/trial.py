@@ -33,6 +33,13 @@ class Trial:
         process.kill()
         self.files_after_kill = self.read_files()
 
+    def kill_during(self, process: Process, call: Call, hook: str) -> None:
+        """Kill a process at a hook of a call, and advance the model by as much of the call as must survive."""
+        self.log(str(call.with_kill(hook)))
+        process.kill_during(call.real(), hook)
+        self.files_after_kill = self.read_files()
+        self.apply_to_model(call.with_kill(hook))
+
     def read_files(self) -> dict[str, bytes]:
         return {file.name: file.read_bytes() for file in database_files(self.database.parent)}
 

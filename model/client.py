@@ -9,12 +9,6 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import NamedTuple
 
-HOOKS = {
-    "apply_event": {"after-total": False, "after-commit": True},
-    "consume_line": {"after-total": False, "after-commit": True},
-}
-"""The fault hooks of each operation, in order, and whether the change survives a crash at that hook."""
-
 # The protocol allows one spelling of each number: no leading zeros, no "+", no "-0".
 EVENT_LINE = re.compile(rb"EVENT (0|[1-9][0-9]*) (0|-?[1-9][0-9]*)\n")
 MAX_LINE_BYTES = 64

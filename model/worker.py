@@ -6,14 +6,7 @@ arguments only. All times are integer milliseconds that the caller provides.
 
 import math
 from enum import Enum
-from typing import NamedTuple
-
-HOOKS = {
-    "claim": {"after-claim": False, "after-commit": True},
-    "finish": {"after-finish": False, "after-commit": True},
-    "redrive": {"after-audit": False, "after-redrive": False, "after-commit": True},
-}
-"""The fault hooks of each operation, in order, and whether the change survives a crash at that hook."""
+from typing import Any, NamedTuple
 
 # The backoff that the contract prescribes for run_once.
 RETRY_BASE_MS = 100
@@ -121,8 +114,7 @@ def claim(state: State, owner: str, now_ms: int, lease_ms: int) -> tuple[State, 
 def finish(state: State, ticket: Lease, outcome: str, now_ms: int, delay_ms: int) -> tuple[State, str | bool]:
     """Record the outcome of a job and return its new status, or False if the ticket is stale."""
     for job in state.jobs:
-        matches = ticket == (job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
-        if matches and now_ms < min(ticket.lease_until, job.deadline):
+        if ticket == ticket_of(job) and now_ms < min(ticket.lease_until, job.deadline):
             status, reason = _status_and_reason(job, outcome, now_ms + delay_ms)
             available_at = now_ms + delay_ms if status == "pending" else now_ms
             settled = job._replace(
@@ -185,6 +177,20 @@ def retry_delay(attempt: int, base_ms: int, cap_ms: int, jitter: float) -> int:
     """Return the backoff: doubled with every attempt, capped, scaled by ``jitter`` and rounded down."""
     doubled: int = base_ms * 2 ** (attempt - 1)
     return math.floor(min(cap_ms, doubled) * jitter)
+
+
+def edit(state: State, change: tuple[str, str, Any]) -> tuple[State, None]:
+    """Set a column of a job, as an operator can with SQL. The contract also covers rows that no call leaves."""
+    job_id, column, value = change
+    jobs = [job._replace(**{column: value}) if job.id == job_id else job for job in state.jobs]
+    return State(tuple(jobs), state.redrives), None
+
+
+def ticket_of(job: Job) -> Lease | None:
+    """Return the ticket of the job's lease, which may have expired, or None if the job is not leased."""
+    if job.owner is None or job.lease_until is None:
+        return None
+    return Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
 
 
 def seen_at(hook: str, before: State, after: State) -> State:

@@ -8,11 +8,12 @@ from functools import partial
 from pathlib import Path
 from types import ModuleType
 
-from chaos.targets import Call, RealCall, State, Target, literal
+from chaos.process import Failure, kill_at
+from chaos.targets import REOPEN, Call, RealCall, State, Target, literal
 from stateful_tests.network import answers_to
-from stateful_tests.scenarios import write_rows
+from stateful_tests.scenarios import run_sql, write_rows
 from stateful_tests.support import Returning, assert_same, result_of, temporary_directory
-from stateful_tests.transcript import REOPEN, Step, Transcript
+from stateful_tests.transcript import Step, Transcript
 
 
 class Comparison:
@@ -22,7 +23,6 @@ class Comparison:
         self.target = target
         self.module = module
         self.initial_state = state
-        self.previous_state = state
         self.state = state
         self.steps: list[Step] = []
         with ExitStack() as cleanup:
@@ -37,29 +37,29 @@ class Comparison:
     def close(self) -> None:
         self._cleanup.close()
 
-    def check_call(self, call: Call) -> object:
-        """Make a call in the model and in the program. Compare the results, and return the model's."""
-        self.previous_state = self.state
-        expected = None
-        if call is not REOPEN:
-            self.state, expected = self.target.predict(self.state, call)
+    def check(self, call: Call) -> Step:
+        """Make a call in the model and in the program. Compare the results, and then the rows."""
+        call = call.as_it_happens(self.state)
+        self.state, expected = self.target.predict(self.state, call)
         source, perform = self._prepare(call)
         step = Step(call, source, expected)
         self.steps.append(step)
         with self._comparing():
             assert_same(result_of(perform, self.target.model.Error), expected, f"{step.function}()")
-        return expected
-
-    def check_rows(self) -> None:
-        with self._comparing():
             assert not self.con.in_transaction, "a transaction is left open"
             assert_same(self.target.read_committed(self.path), self.state, "rows")
+        return step
 
     def _prepare(self, call: Call) -> tuple[str, Callable[[], object]]:
         """Return the source of the real call for a call of the model, and a function that makes it."""
         match call.operation, call.arguments:
+            case _ if call.killed_at:
+                return str(call.real()), partial(self._kill, call.real(), call.killed_at)
             case REOPEN.operation, ():
                 return f"{self.target.opener}(path)", self._reopen
+            case "edit", ((job_id, column, value),):
+                sql = f"UPDATE jobs SET {column} = {value} WHERE id = '{job_id}'"  # noqa: S608 - our own values
+                return f'run_sql(path, "{sql}")', partial(run_sql, self.path, sql)
             case "receive", (sent,):
                 lines = sent.splitlines(keepends=True)
                 return f"answers_to(client, path, {literal(lines)})", partial(answers_to, self.module, self.path, lines)
@@ -77,6 +77,11 @@ class Comparison:
 
     def _reopen(self) -> None:
         self._disconnect()
+        self.con = self.target.open(self.module, self.path)
+
+    def _kill(self, call: RealCall, hook: str) -> None:
+        self._disconnect()
+        kill_at(hook, self.target.of(self.module), self.path, call)
         self.con = self.target.open(self.module, self.path)
 
     @contextmanager
@@ -97,8 +102,7 @@ def compare(target: type[Target], module: ModuleType, state: State, calls: Seque
     """Make these calls, starting with these rows. Raise ``Mismatch`` at the first difference from the model."""
     with closing(Comparison(target, module, state)) as comparison:
         for call in calls:
-            comparison.check_call(call)
-            comparison.check_rows()
+            comparison.check(call)
 
 
 class Mismatch(AssertionError):
@@ -109,23 +113,9 @@ class Mismatch(AssertionError):
         self.transcript = transcript
         self.module = module
 
-    def shortest(self) -> Transcript:
-        """Remove calls for as long as the rest still fails.
-
-        Hypothesis often keeps a needless call, because the later draws depend on it: on its time, for example.
-        """
-        calls = [step.call for step in self.transcript.steps]
-        for index in range(len(calls)):
-            others = calls[:index] + calls[index + 1 :]
-            try:
-                compare(self.transcript.target, self.module, self.transcript.initial, others)
-            except Mismatch as shorter:
-                return shorter.shortest()
-        return self.transcript
-
 
 def _describe(error: Exception) -> str:
-    if isinstance(error, AssertionError) and str(error):
+    if isinstance(error, AssertionError | Failure) and str(error):
         return str(error)
     origin = traceback.extract_tb(error.__traceback__)[-1]
     return f"{error!r} at {Path(origin.filename).name}:{origin.lineno}"

@@ -10,9 +10,11 @@ import pytest
 from chaos.runner import DEFAULT_RESULTS, short_path
 from chaos.targets import Client, Worker
 from stateful_tests.comparison import Mismatch
+from stateful_tests.machine import Unchecked
 from stateful_tests.regression_writer import write_regression_test
 from stateful_tests.scenarios import Program
-from stateful_tests.support import temporary_directory
+from stateful_tests.shrinking import shrink
+from stateful_tests.support import MAX_SHRINKING_S, temporary_directory
 from stateful_tests.transcript import Transcript
 
 REGRESSIONS = Path(__file__).with_name("regressions")
@@ -31,11 +33,12 @@ def pytest_runtest_makereport(
     """Show the calls that made a comparison fail instead of a traceback, and write them as a test."""
     report = yield
     if call.excinfo and isinstance(call.excinfo.value, Mismatch):
-        transcript = call.excinfo.value.shortest()
+        transcript = shrink(call.excinfo.value)
         advice = _write_regression_test(transcript, item.config.getoption("results", None) or DEFAULT_RESULTS)
-        report.user_properties.append(("has_initial_rows", transcript.has_initial_rows))
         if not item.config.getoption("fulltrace"):
             report.longrepr = f"{transcript}\n\n{advice}"
+    elif call.excinfo and isinstance(call.excinfo.value, Unchecked):
+        report.longrepr = str(call.excinfo.value)
     return report
 
 
@@ -81,11 +84,6 @@ def path() -> Iterator[Path]:
 
 
 @pytest.fixture(autouse=True)
-def _give_the_machines_their_programs(
-    programs: dict[str, Program], request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    machines = [value for name, value in vars(request.module).items() if name.endswith("Machine")]
-    for name, program in programs.items():
-        for machine in machines:
-            if hasattr(machine, name):
-                monkeypatch.setattr(machine, name, program.module)
+def _limit_shrinking(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Hypothesis has no setting for this. Its manual says to patch the constant."""
+    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", MAX_SHRINKING_S)

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from enum import Enum
 from pathlib import Path
 
-from chaos.targets import State, literal
-from stateful_tests.transcript import REOPEN, Step, Transcript
+from chaos.targets import REOPEN, State, literal
+from stateful_tests.transcript import Step, Transcript
 
 LINE_LENGTH = 120  # as in pyproject.toml
+HELPERS = ("answers_to", "run_sql")  # the calls that are not functions of the program
 
 TEMPLATE = '''\
 """Calls in which a program once differed from its model. To run this test, put it in stateful_tests/regressions/."""
@@ -63,10 +64,13 @@ def _statements(transcript: Transcript) -> Iterator[str]:
         yield f"initial = {_state(transcript.initial)}"
         yield "write_rows(path, initial)"
     for step in transcript.steps:
-        call = step.source if step.function == "answers_to" else f"{program}.{step.source}"
-        if step.call is REOPEN:
+        call = step.source if step.function in HELPERS else f"{program}.{step.source}"
+        if step.call is REOPEN or step.call.killed_at:
             yield "con.close()"
-            yield f"con = {program}.{step.function}(str(path))"
+            if step.call.killed_at:
+                victim = f"{transcript.target.__name__}.of({program})"
+                yield f'kill_at("{step.call.killed_at}", {victim}, path, {step.call.real()!r})'
+            yield f"con = {program}.{transcript.target.opener}(str(path))"
         elif isinstance(step.expected, Enum):  # a member of the model's Error
             yield _expect_error(step.expected.value, program)
             yield f"    {call}"
@@ -99,15 +103,22 @@ def _state(state: State) -> str:
 
 
 def _imports(transcript: Transcript, body: str) -> Iterator[str]:
+    def used(*names: str) -> list[str]:
+        return [name for name in names if f"{name}(" in body]
+
+    names_by_module = {
+        "chaos.process": used("kill_at"),
+        "chaos.targets": sorted([transcript.target.__name__, *used("RealCall")]),
+        "model": [f"{transcript.target.name} as model"],
+        "stateful_tests.network": used("answers_to"),
+        "stateful_tests.scenarios": used("run_sql", "write_rows"),
+        "stateful_tests.support": [*used("Returning"), "assert_same"],
+    }
     if "pytest." in body:
         yield "import pytest\n"
-    yield f"from chaos.targets import {transcript.target.__name__}"
-    yield f"from model import {transcript.target.name} as model"
-    if "answers_to(" in body:
-        yield "from stateful_tests.network import answers_to"
-    if "write_rows(" in body:
-        yield "from stateful_tests.scenarios import write_rows"
-    yield f"from stateful_tests.support import {'Returning, ' if 'Returning(' in body else ''}assert_same"
+    for module, names in names_by_module.items():
+        if names:
+            yield f"from {module} import {', '.join(names)}"
 
 
 def _formatted(source: str) -> str:

@@ -5,7 +5,7 @@ can be in its last attempt, or a millisecond from its deadline, from the start.
 """
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,10 +16,11 @@ from hypothesis import strategies as st
 from chaos.targets import Call, Fault, State, Target
 from model import client as client_model
 from model import worker as worker_model
+from model.arguments import JOB_IDS, TIMES, History
+from model.operations import QUEUE, Choose, Operation
 from stateful_tests.support import assert_same, result_of, temporary_directory
 
-LAST_TIME_MS = 10**15 - 60_000
-JOB_IDS = ("a", "A", "qty", "7")  # as SQL, the last two would be a column and a number
+STATUSES = ("leased", "pending", "dead", "done")
 
 
 @dataclass(frozen=True)
@@ -31,7 +32,9 @@ class Scenario:
     rival: Call
 
 
-# The lease queue
+def chooser(draw: st.DrawFn) -> Choose:
+    """Let Hypothesis make the choices of ``model.arguments``. It shrinks each toward the first option."""
+    return lambda options: options[draw(st.integers(0, len(options) - 1))]
 
 
 def times_around(now_ms: int) -> st.SearchStrategy[int]:
@@ -40,8 +43,8 @@ def times_around(now_ms: int) -> st.SearchStrategy[int]:
 
 
 @st.composite
-def jobs(draw: st.DrawFn, seq: int, now_ms: int) -> worker_model.Job:
-    status = draw(st.sampled_from(["leased", "pending", "dead", "done"]))
+def jobs(draw: st.DrawFn, seq: int, now_ms: int, statuses: Sequence[str]) -> worker_model.Job:
+    status = draw(st.sampled_from(statuses))
     max_attempts = draw(st.sampled_from([2, 1, 16]))
     attempts = draw(st.sampled_from([1, max_attempts, max_attempts - 1]))
     job = worker_model.Job(
@@ -62,69 +65,41 @@ def jobs(draw: st.DrawFn, seq: int, now_ms: int) -> worker_model.Job:
 
 
 @st.composite
-def tickets(draw: st.DrawFn, job: worker_model.Job) -> worker_model.Lease:
-    """Draw the ticket of the job's current lease, or one that differs from it in a single field."""
-    ticket = worker_model.Lease(job.id, job.qty, "v", max(1, job.token), max(1, job.attempts), job.lease_until or 1)
-    field = draw(st.none() | st.sampled_from(ticket._fields))
-    if field is None:
-        return ticket
-    if field in ("id", "owner"):
-        return ticket._replace(**{field: "other"})
-    value = getattr(ticket, field)
-    return ticket._replace(**{field: value - 1 if value > 1 else value + 1})
-
-
-@st.composite
-def queue_calls(draw: st.DrawFn, operation: str, job: worker_model.Job, now_ms: int) -> Call:
-    """Draw a call that is likely to concern this job."""
-    durations = st.sampled_from([1, 2, 50, 60_000])
-    job_id = draw(st.sampled_from([job.id, "new", "id"]))
-    match operation:
-        case "enqueue":
-            qty = draw(st.sampled_from([5, 1000]))
-            return Call(operation, job_id, qty, now_ms, draw(durations), draw(st.integers(1, 16)))
-        case "claim":
-            return Call(operation, draw(st.sampled_from("vw")), now_ms, draw(durations))
-        case "finish":
-            outcome = draw(st.sampled_from(["retry", "ok", "permanent"]))
-            return Call(operation, draw(tickets(job)), outcome, now_ms, draw(st.just(0) | durations))
-        case _:
-            return Call(operation, job_id, now_ms, draw(durations), "why")
-
-
-@st.composite
-def queue_scenarios(draw: st.DrawFn, operation: str) -> Scenario:
-    now_ms = draw(st.sampled_from([100, 0, LAST_TIME_MS - 50]))
-    rows = tuple(draw(jobs(seq, now_ms)) for seq in range(1, draw(st.integers(1, len(JOB_IDS))) + 1))
+def queue_histories(draw: st.DrawFn, operation: Operation) -> History:
+    """Draw some jobs, of which one has a status that the operation needs."""
+    now_ms = draw(st.sampled_from([100, 0, TIMES[-1] - 50]))
+    count = draw(st.integers(1, len(JOB_IDS)))
+    suitable = draw(st.integers(1, count))
+    statuses = {suitable: operation.needs or STATUSES}
+    rows = tuple(draw(jobs(seq, now_ms, statuses.get(seq, STATUSES))) for seq in range(1, count + 1))
     audits = draw(st.sampled_from([(), (worker_model.Audit(1, rows[0].id, 1, 0, "before"),)]))
-    # Most calls change nothing unless a job has the right status, so prefer such a job.
-    wanted = {"finish": "leased", "redrive": "dead"}.get(operation)
-    job = draw(st.sampled_from([job for job in rows if job.status == wanted] or rows) | st.sampled_from(rows))
-    call = draw(queue_calls(operation, job, now_ms))
-    rival = st.just(call) | queue_calls("claim", job, now_ms + 50) | queue_calls(operation, job, now_ms)
-    return Scenario(worker_model.State(rows, audits), call, draw(rival))
-
-
-# The event receiver
+    # Each job may have had a lease before, whatever its status is now.
+    earlier = (worker_model.Lease(job.id, job.qty, "v", max(1, job.token), max(1, job.attempts), 1) for job in rows)
+    return History(worker_model.State(rows, audits), now_ms, tuple(earlier))
 
 
 @st.composite
-def store_calls(draw: st.DrawFn, operation: str, next_seq: int) -> Call:
-    """Draw a call with the next event, a known one, or one after a gap."""
-    seq = draw(st.just(next_seq) | st.integers(0, next_seq + 1))
-    delta = draw(st.sampled_from([7, -7, 0]))
-    if operation == "apply_event":
-        return Call(operation, seq, delta)
-    return Call(operation, client_model.format_line(seq, delta))
-
-
-@st.composite
-def store_scenarios(draw: st.DrawFn, operation: str) -> Scenario:
+def store_histories(draw: st.DrawFn) -> History:
     state = client_model.State()
     for seq, delta in enumerate(draw(st.lists(st.sampled_from([7, -7, 0]), max_size=3))):
         state, _ = client_model.apply_event(state, seq, delta)
-    calls = store_calls(operation, len(state.ledger))
-    return Scenario(state, draw(calls), draw(calls))
+    return History(state)
+
+
+@st.composite
+def scenarios(draw: st.DrawFn, operation: Operation) -> Scenario:
+    """Draw a state and a call of this operation. Its rival is the same call, a similar one, or a later claim."""
+    history = draw(queue_histories(operation) if operation in QUEUE else store_histories())
+    call = Call.pick(operation, history, chooser(draw))
+    rivals = [call, Call.pick(operation, history, chooser(draw))]
+    if operation in QUEUE:
+        rivals.append(Call("claim", "w", min(call.now_ms + 50, TIMES[-1]), 50))
+    return Scenario(history.state, call, draw(st.sampled_from(rivals)))
+
+
+def plainest_call(operation: Operation, history: History) -> Call:
+    """Return the call that has the first option for each argument."""
+    return Call.pick(operation, history, lambda options: options[0])
 
 
 # Real databases
@@ -136,6 +111,16 @@ class Program:
 
     target: Target
     module: ModuleType
+
+    def public_functions(self) -> list[str]:
+        """Return the functions that the file exports, or defines without a leading underscore."""
+        names = []
+        for name, value in vars(self.module).items():
+            is_own = getattr(value, "__module__", None) == self.module.__name__ and not name.startswith("_")
+            is_public = is_own or name in getattr(self.module, "__all__", ())
+            if is_public and callable(value) and not isinstance(value, type):
+                names.append(name)
+        return names
 
     @contextmanager
     def database(self, state: State) -> Iterator["Database"]:
@@ -159,7 +144,7 @@ class Database:
     def call(self, call: Call, fault: Fault | None = None) -> object:
         """Run a call, and return its result as the model would give it."""
         target = self.program.target
-        return result_of(lambda: target.perform(self.program.module, self.con, call, fault), target.model.Error)
+        return result_of(lambda: target.perform(self.program.module, self.con, call.real(), fault), target.model.Error)
 
     def committed(self) -> State:
         return self.program.target.read_committed(self.path)
@@ -174,6 +159,12 @@ class Database:
         """Assert that the connection is open, that no transaction is, and that these rows are committed."""
         assert not self.con.in_transaction
         assert_same(self.committed(), expected, "rows")
+
+
+def run_sql(path: Path, statement: str) -> None:
+    """Run a statement on a separate connection, as an operator would."""
+    with closing(sqlite3.connect(path, timeout=0)) as con, con:
+        con.execute(statement)
 
 
 def write_rows(path: Path, state: State) -> None:

@@ -12,12 +12,14 @@ from hypothesis import Phase, settings
 
 SETTINGS = settings(
     max_examples=200,
-    stateful_step_count=15,  # many short sequences find more than a few long ones
     derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
     print_blob=True,
     phases=set(settings().phases) - {Phase.explain},  # it takes longer than all other phases together
     report_multiple_bugs=False,
 )
+
+MAX_SHRINKING_S = 15
+"""The limit for Hypothesis's shrinker, whose own is five minutes, and again for ``shrinking.py``."""
 
 RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
 

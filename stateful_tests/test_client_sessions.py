@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from chaos.targets import Client
 from model import client as model
+from model.operations import OPERATIONS
 from stateful_tests.network import FOREVER_S, TIMEOUT_S, run_session
 from stateful_tests.support import SETTINGS, assert_same, count_descriptors
 
@@ -51,7 +52,7 @@ def test_a_session_matches_the_model_however_the_bytes_arrive(programs, client, 
     with programs["client"].database(model.State()) as database:
         session = run_session(client, database.path, sending(pieces, received), fault=hooks.append)
         assert (session.result, received) == ((1, 5), expected)
-        assert hooks == list(model.HOOKS["apply_event"]) * 2
+        assert hooks == list(OPERATIONS["apply_event"].hooks) * 2
         database.check_rows(after)
 
 

@@ -8,8 +8,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from chaos.targets import Client, Worker
+from model.operations import OPERATIONS
 from stateful_tests.comparison import compare
-from stateful_tests.scenarios import Program, queue_scenarios, store_scenarios, write_rows
+from stateful_tests.scenarios import Program, scenarios, write_rows
 from stateful_tests.support import SETTINGS, Cancelled, assert_same
 
 LOCKED = "database is locked"
@@ -17,7 +19,7 @@ FEWER = settings(SETTINGS, max_examples=60)
 
 
 @dataclass(frozen=True)
-class Operation:
+class Transaction:
     """An operation of a program, and the scenarios for it."""
 
     program: Program
@@ -26,28 +28,19 @@ class Operation:
     def predict(self, state, call):
         return self.program.target.predict(state, call)
 
-    def hooks(self, scenario):
-        """Return the hooks that the call must reach, and for each whether the change is committed by then."""
-        after, result = self.predict(scenario.state, scenario.call)
-        if after == scenario.state or result is None:  # a claim that only quarantines jobs reaches none
-            return {}
-        return self.program.target.model.HOOKS.get(scenario.call.operation, {})
-
 
 @pytest.fixture(
     scope="session",
     params=[
-        "worker.enqueue",
-        "worker.claim",
-        "worker.finish",
-        "worker.redrive",
-        "client.apply_event",
-        "client.consume_line",
+        f"{target.name}.{operation.name}"
+        for target in (Worker, Client)
+        for operation in target.operations
+        if operation.is_transaction
     ],
 )
 def operation(request, programs):
     program, name = request.param.split(".")
-    return Operation(programs[program], queue_scenarios(name) if program == "worker" else store_scenarios(name))
+    return Transaction(programs[program], scenarios(OPERATIONS[name]))
 
 
 @settings(SETTINGS, max_examples=400)
@@ -56,7 +49,7 @@ def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data
     scenario = data.draw(operation.scenarios)
     target = operation.program.target
     after, expected = operation.predict(scenario.state, scenario.call)
-    hooks = operation.hooks(scenario)
+    hooks = scenario.call.hooks(scenario.state)
     seen = []
     compare(type(target), operation.program.module, scenario.state, [scenario.call])  # for the plainest report
 
@@ -96,7 +89,7 @@ def test_a_base_exception_of_a_hook_is_treated_like_any_error(operation, data):
 def check_failing_hooks(operation, scenario, error_type):
     after, _ = operation.predict(scenario.state, scenario.call)
 
-    for failing_hook, is_committed in operation.hooks(scenario).items():
+    for failing_hook, is_committed in scenario.call.hooks(scenario.state).items():
         error = error_type(LOCKED)
         with operation.program.database(scenario.state) as database:
             with pytest.raises(error_type) as raised:

@@ -14,7 +14,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from model import worker as model
-from stateful_tests.scenarios import LAST_TIME_MS
+from model.arguments import ATTEMPTS, DURATIONS, History, Kind
+from model.operations import QUEUE
+from stateful_tests.scenarios import plainest_call
 from stateful_tests.support import SETTINGS, assert_same
 
 
@@ -38,14 +40,6 @@ class Values:
     invalid: list
 
 
-def integers(low, high):
-    return Values([low, high], [low - 1, high + 1, 10**30, True, False, float(high), Int(high), str(high), None])
-
-
-TIMES = integers(0, LAST_TIME_MS)
-DURATIONS = integers(1, 60_000)
-QUANTITIES = integers(1, 1000)
-ATTEMPTS = integers(1, 16)
 RATIOS = Values(
     [0, 1, 0.0, 1.0],
     [-0.01, math.nextafter(1, 2), 10**400, math.nan, math.inf, True, Float(1), Fraction(1), Decimal(1), "1", None],
@@ -56,8 +50,16 @@ IDENTIFIERS = Values(
     ["", "x" * 65, "x\n", " x", "x y", "x^", "x.", "x\0", *NOT_ASCII, Str("x"), b"x", 7, None],
 )
 
-EVENT = {"id": "new", "qty": 5}
-TICKET = {"id": "leased", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 100}
+
+def values_for(allowed):
+    """Return the values to try for a parameter that is not a dict."""
+    if isinstance(allowed, range):
+        low, high = allowed[0], allowed[-1]
+        return Values([low, high], [low - 1, high + 1, 10**30, True, False, float(high), Int(high), str(high), None])
+    if isinstance(allowed, tuple):
+        word = allowed[0]
+        return Values(list(allowed), [word.upper(), "done", "", word.encode(), [word], True, None])
+    return {Kind.IDENTIFIER: IDENTIFIERS, Kind.RATIO: RATIOS}[allowed]
 
 
 def dicts(valid):
@@ -65,48 +67,6 @@ def dicts(valid):
     other_keys = [valid | {"more": 1}, valid | {7: 1}, fewer_keys[0] | {"other": 1}]
     other_types = [UserDict(valid), list(valid), list(valid.items()), None]
     return Values([dict(reversed(valid.items()))], [*fewer_keys, *other_keys, *other_types])
-
-
-VALID_ARGUMENTS = {
-    "retry_delay": {"attempt": 2, "base_ms": 1, "cap_ms": 60_000, "jitter": 0.5},
-    "enqueue": {"event": EVENT, "now_ms": 10, "ttl_ms": 100, "max_attempts": 3},
-    "claim": {"owner": "w", "now_ms": 10, "lease_ms": 100},
-    "finish": {"ticket": TICKET, "outcome": "ok", "now_ms": 10, "delay_ms": 0},
-    "redrive": {"job_id": "dead", "now_ms": 10, "ttl_ms": 100, "note": "why"},
-    "run_once": {"owner": "w", "clock": lambda: 10, "send": lambda _event: True, "jitter": 0.5, "lease_ms": 100},
-}
-PARAMETERS = {
-    "retry_delay.attempt": ATTEMPTS,
-    "retry_delay.base_ms": DURATIONS,
-    "retry_delay.cap_ms": DURATIONS,
-    "retry_delay.jitter": RATIOS,
-    "enqueue.event": Values(dicts(EVENT).valid, [*dicts(EVENT).invalid, OrderedDict(EVENT)]),
-    "enqueue.event.id": IDENTIFIERS,
-    "enqueue.event.qty": QUANTITIES,
-    "enqueue.now_ms": TIMES,
-    "enqueue.ttl_ms": DURATIONS,
-    "enqueue.max_attempts": ATTEMPTS,
-    "claim.owner": IDENTIFIERS,
-    "claim.now_ms": TIMES,
-    "claim.lease_ms": DURATIONS,
-    "finish.ticket": dicts(TICKET),
-    "finish.ticket.id": IDENTIFIERS,
-    "finish.ticket.qty": QUANTITIES,
-    "finish.ticket.owner": IDENTIFIERS,
-    "finish.ticket.token": integers(1, 10**15),
-    "finish.ticket.attempt": ATTEMPTS,
-    "finish.ticket.lease_until": integers(1, 10**15),
-    "finish.outcome": Values(["ok", "retry", "permanent"], ["OK", "done", "", b"ok", ["ok"], True, None]),
-    "finish.now_ms": TIMES,
-    "finish.delay_ms": integers(0, 60_000),
-    "redrive.job_id": IDENTIFIERS,
-    "redrive.now_ms": TIMES,
-    "redrive.ttl_ms": DURATIONS,
-    "redrive.note": IDENTIFIERS,
-    "run_once.owner": IDENTIFIERS,
-    "run_once.jitter": RATIOS,
-    "run_once.lease_ms": DURATIONS,
-}
 
 
 def queue_of(*jobs):
@@ -120,10 +80,44 @@ def queue_of(*jobs):
 
 READY = queue_of(("leased", "leased"), ("pending", "pending"), ("dead", "dead"))
 """Every call with valid arguments changes this state."""
-IDLE = queue_of(("new", "done"))
+IDLE = queue_of(("a", "done"))
 """No call changes this state, so an argument that is checked only where it is used goes unnoticed."""
-CONFLICTING = model.State((queue_of(("new", "pending")).jobs[0]._replace(qty=6, deadline=1),))
+CONFLICTING = model.State((queue_of(("a", "pending")).jobs[0]._replace(qty=6, deadline=1),))
 """Here an enqueue raises Conflict, and a claim only quarantines a job. Neither may come before the validation."""
+
+TRANSACTIONS = [operation for operation in QUEUE if operation.is_transaction]
+VALID_ARGUMENTS = {
+    **{each.name: plainest_call(each, History(READY, now_ms=10)).by_name() for each in TRANSACTIONS},
+    "retry_delay": {"attempt": 2, "base_ms": 1, "cap_ms": 60_000, "jitter": 0.5},
+    "run_once": {"owner": "w", "clock": lambda: 10, "send": lambda _event: True, "jitter": 0.5, "lease_ms": 100},
+}
+EVENT = VALID_ARGUMENTS["enqueue"]["event"]
+TICKET = VALID_ARGUMENTS["finish"]["ticket"]
+
+
+def declared_parameters():
+    """Yield the name of each parameter of a transaction, and of each key of a dict, with the values to try."""
+    for operation in TRANSACTIONS:
+        for argument in operation.arguments:
+            name = f"{operation.name}.{argument.name}"
+            if isinstance(argument.allowed, dict):
+                yield name, dicts(VALID_ARGUMENTS[operation.name][argument.name])
+                yield from ((f"{name}.{key}", values_for(allowed)) for key, allowed in argument.allowed.items())
+            elif argument.allowed is not None:
+                yield name, values_for(argument.allowed)
+
+
+PARAMETERS = {
+    **dict(declared_parameters()),
+    "enqueue.event": Values(dicts(EVENT).valid, [*dicts(EVENT).invalid, OrderedDict(EVENT)]),
+    "retry_delay.attempt": values_for(ATTEMPTS),
+    "retry_delay.base_ms": values_for(DURATIONS),
+    "retry_delay.cap_ms": values_for(DURATIONS),
+    "retry_delay.jitter": RATIOS,
+    "run_once.owner": IDENTIFIERS,
+    "run_once.jitter": RATIOS,
+    "run_once.lease_ms": values_for(DURATIONS),
+}
 
 
 def check_arguments_are_kept(worker, con, function, arguments):

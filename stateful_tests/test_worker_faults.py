@@ -3,13 +3,16 @@
 import itertools
 import sqlite3
 from contextlib import suppress
+from functools import partial
 
 import pytest
 
 from chaos.targets import Call, Worker
 from model import worker as model
+from model.arguments import History
+from model.operations import OPERATIONS, QUEUE
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import Program, write_rows
+from stateful_tests.scenarios import Program, plainest_call, write_rows
 from stateful_tests.support import Bare, Cancelled, assert_same
 
 JOB = model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
@@ -17,18 +20,9 @@ LEASED = JOB._replace(seq=2, id="b", status="leased", owner="v", lease_until=100
 DEAD = JOB._replace(seq=3, id="c", status="dead", reason="permanent")
 LATE = JOB._replace(seq=4, id="d", deadline=1)
 STATE = model.State((JOB, LEASED, DEAD, LATE))
-CALLS = {
-    "enqueue": Call("enqueue", "new", 5, 10, 100, 3),
-    "claim": Call("claim", "w", 10, 100),
-    "finish": Call("finish", model.Lease("b", 5, "v", 1, 1, 100), "ok", 10, 0),
-    "redrive": Call("redrive", "c", 10, 100, "why"),
-}
-"""Each of these changes that state."""
-OTHER_CALLS = {
-    "claim": Call("claim", "x", 20, 50),
-    "finish": Call("finish", model.Lease("b", 5, "v", 1, 1, 100), "retry", 20, 5),
-    "redrive": Call("redrive", "c", 20, 50, "other"),
-}
+HISTORY = History(STATE, now_ms=10)
+CALLS = {operation.name: plainest_call(operation, HISTORY) for operation in QUEUE if operation.is_transaction}
+WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
 
 
 @pytest.fixture
@@ -37,26 +31,35 @@ def database(programs):
         yield database
 
 
+@pytest.mark.parametrize("operation", CALLS)
+def test_the_plainest_call_changes_the_state(operation):
+    after, _ = Worker.predict(STATE, CALLS[operation])
+    assert after != STATE, f"{CALLS[operation]} changes nothing, so the tests here would miss its faults; extend STATE"
+
+
 @pytest.mark.should
-@pytest.mark.parametrize("operation", model.HOOKS)
+@pytest.mark.parametrize("operation", WITH_HOOKS)
 def test_any_callable_can_be_a_hook(database, operation):
     fault = Bare()
     database.call(CALLS[operation], fault)
-    assert fault.arguments == list(model.HOOKS[operation])
+    assert fault.arguments == list(OPERATIONS[operation].hooks)
 
 
-@pytest.mark.parametrize("operation", model.HOOKS)
-def test_a_hook_may_use_another_queue(programs, database, operation):
-    def fault(_hook):
+@pytest.mark.parametrize("operation", WITH_HOOKS)
+def test_a_hook_may_use_another_queue(programs, operation):
+    def fault(other_call, _hook):
         with programs["worker"].database(STATE) as other:
-            other.check_call(OTHER_CALLS[operation])
+            other.check_call(other_call)
 
     after, expected = Worker.predict(STATE, CALLS[operation])
-    assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
-    database.check_rows(after)
+    for arguments in OPERATIONS[operation].variations(HISTORY, CALLS[operation].arguments):
+        with programs["worker"].database(STATE) as database:
+            result = database.call(CALLS[operation], partial(fault, Call(operation, *arguments)))
+            assert_same(result, expected, f"{operation}()")
+            database.check_rows(after)
 
 
-@pytest.mark.parametrize("operation", model.HOOKS)
+@pytest.mark.parametrize("operation", WITH_HOOKS)
 def test_the_result_stands_if_another_process_changes_the_job_right_after_the_commit(database, operation):
     def fault(hook):
         if hook == "after-commit":
@@ -68,7 +71,7 @@ def test_the_result_stands_if_another_process_changes_the_job_right_after_the_co
 
 
 @pytest.mark.should
-@pytest.mark.parametrize("operation", model.HOOKS)
+@pytest.mark.parametrize("operation", WITH_HOOKS)
 def test_an_error_propagates_even_if_the_transaction_has_already_ended(database, operation):
     def fault(_hook):
         database.con.rollback()  # as SQLite does by itself when the disk is full

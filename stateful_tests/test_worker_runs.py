@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from model import worker as model
-from stateful_tests.scenarios import LAST_TIME_MS
+from model.arguments import TIMES
 from stateful_tests.support import SETTINGS, Bare, Returning, assert_same
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
@@ -176,7 +176,7 @@ def error_of(call):
     return None
 
 
-@pytest.mark.parametrize("reading", [-1, LAST_TIME_MS + 1, 7.0, True, "7", None])
+@pytest.mark.parametrize("reading", [-1, TIMES[-1] + 1, 7.0, True, "7", None])
 def test_an_invalid_first_reading_of_the_clock_claims_nothing(run, database, reading):
     assert isinstance(error_of(lambda: run(database, lambda: reading, Mock(return_value=True))), ValueError)
     database.check_rows(TWO_JOBS)
@@ -184,7 +184,7 @@ def test_an_invalid_first_reading_of_the_clock_claims_nothing(run, database, rea
 
 @pytest.mark.parametrize("response", [True, "Retryable", "Permanent"])
 def test_an_invalid_or_earlier_second_reading_keeps_the_lease(programs, worker, run, response):
-    for reading in (6, LAST_TIME_MS + 1, 8.0):
+    for reading in (6, TIMES[-1] + 1, 8.0):
         with programs["worker"].database(TWO_JOBS) as database:
             error = error_of(partial(run, database, Returning(7, reading, 9), responding(worker, response)))
             assert isinstance(error, ValueError)

@@ -4,10 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
 
-from chaos.targets import Call, State, Target
-
-REOPEN = Call("reopen")
-"""Closes the connection and opens a new one. In the model, nothing happens."""
+from chaos.targets import REOPEN, Call, State, Target
 
 
 @dataclass(frozen=True)
@@ -50,7 +47,12 @@ class Transcript:
         if self.has_initial_rows:
             yield from (f"# the file has {row}" for table in self.initial for row in table)
         for step in self.steps:
-            yield from ("con.close()", opening) if step.call is REOPEN else (step.source,)
+            if step.call is REOPEN:
+                yield from ("con.close()", opening)
+            elif step.call.killed_at:
+                yield from (f"{step.source}  # SIGKILL at {step.call.killed_at}", opening)
+            else:
+                yield step.source
 
     def _different_rows(self) -> Iterator[str]:
         if self.actual is None:

@@ -234,7 +234,6 @@ def test_a_solution_may_import_a_module_next_to_it(tmp_path):
     assert run_chaos("--worker", tmp_path / "mine.py", "-k", "hot journal").returncode == 0
 
 
-@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # xdist has a thread
 def test_a_call_that_hangs_fails(tmp_path, monkeypatch):
     target = Worker(broken_copy(tmp_path, "worker", AFTER_CLAIM, "os.read(os.pipe()[0], 1)"))
     with new_trial(target) as trial, trial.start_process() as process:

@@ -17,6 +17,24 @@ from tests.waiting import eventually
 ROOT = Path(__file__).parents[2]
 LATE_LEASE = ("AND :now_ms < lease_until", "AND :now_ms <= lease_until")
 EARLY_COMMIT = ('_reach(fault, "after-total")', 'con.executescript("BEGIN"); _reach(fault, "after-total")')
+EARLY_AUDIT = ('_reach(fault, "after-audit")', 'con.executescript("BEGIN IMMEDIATE"); _reach(fault, "after-audit")')
+
+HEARTBEAT_FILES = ["worker.py", "model/worker.py", "model/operations.py", "stateful_tests/situations.py"]
+BROKEN_HEARTBEATS = [
+    (
+        "_row(con, _HELD, held)\n        if row is None or",
+        '_row(con, _HELD, {**held, "now_ms": 0})\n        if row is None or',
+        "heartbeat() is {",
+    ),
+    ('"lease_ms", lease_ms)\n\n    def extend', '"delay_ms", lease_ms)\n\n    def extend', "lease_ms = 0 is accepted"),
+    (
+        "    def extend() -> dict[str, Any] | None:\n        row = _row(con, _HELD, held)\n",
+        "    row = _row(con, _HELD, held)\n\n    def extend():\n",
+        "as_if_one_came_first[worker.heartbeat]",
+    ),
+]
+"""One extends an expired lease, one accepts a duration of 0, and one checks the ticket before it takes the lock."""
+NOT_NEEDED = ["fencepost", "_fencepost_pytest", "pytest_timeout", "black", "jinja2", "rich", "sqlglot", "time_machine"]
 
 # The engine takes minutes, so most tests replace it with this program.
 STAND_IN = "import sys; print('engine:', *sys.argv[1:]); print('::error::annotation'); sys.exit({status})"
@@ -74,6 +92,7 @@ def replace_engine(status=0, program=STAND_IN):
 def replace_stateful_tests(source):
     for file in Path("stateful_tests").glob("test_*.py"):
         file.unlink()
+    Path("stateful_tests/test_first.py").write_text("import pytest\n@pytest.mark.machine\ndef test_first(): pass")
     Path("stateful_tests/test_it.py").write_text(source)
 
 
@@ -87,7 +106,7 @@ def readme_lines():
 @pytest.mark.timeout(1800)
 def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     edit("worker.py", *LATE_LEASE)
-    red = gate("--seed", "1", "-x")  # -x only ends the engine sooner
+    red = gate("--seed", "1", "--strict", "--maxfail=1")  # the last one only ends the engine sooner
     lines = red.stdout.splitlines()
     assert (red.returncode, lines[-1]) == (1, "verdict: invalid")
     assert len(lines) <= 60
@@ -129,6 +148,102 @@ def test_a_new_seed_reaches_every_part_and_a_failed_experiment_can_be_repeated()
     again = paste(red.stdout, "reproduce").stdout
     assert again.startswith(f"seed {seed}\n")
     assert again.endswith("0 passed, 1 failed\n")
+
+
+@pytest.mark.slow
+def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
+    replace_engine()
+    edit("worker.py", *EARLY_AUDIT)
+    red = gate("-x", "--worker", "worker.py")
+    assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
+    assert 'note="why")  # SIGKILL at after-audit\n' in red.stdout
+    assert not re.search(r"^(chaos|properties|engine|also failed)", red.stdout, re.MULTILINE)
+
+    paste(red.stdout, "keep as a regression test")
+    assert "\nregressions     0 passed, 1 failed" in gate("-x").stdout
+    shutil.copy(ROOT / "worker.py", ".")
+    assert run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions").returncode == 0
+
+
+def add_heartbeat(*files):
+    """Follow the manual, as far as it concerns these files."""
+    section = (ROOT / "docs/lease-queue.md").read_text().partition("## Add an operation")[2]
+    blocks = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
+    assert list(blocks) == HEARTBEAT_FILES
+    for name in files:
+        if name == "model/operations.py":
+            edit(name, "\n)\n\nRECEIVER", f"\n{blocks[name].strip()},\n)\n\nRECEIVER")
+        else:
+            Path(name).write_text(f"{Path(name).read_text()}\n\n{blocks[name]}")
+
+
+def harness(*arguments):
+    return run(sys.executable, "-m", "stateful_tests", "--seed", "1", *arguments)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_an_operation_is_added_as_the_manual_says():
+    add_heartbeat("worker.py")
+    unchecked = harness("-x", "-n1", "--worker", "worker.py")
+    assert unchecked.returncode == 1
+    assert "error: nothing checks heartbeat of worker.py" in unchecked.stdout
+
+    add_heartbeat(*HEARTBEAT_FILES[1:])
+    assert harness("--strict", "--worker", "worker.py").returncode == 0
+    assert "worker: SIGKILL heartbeat at after-heartbeat: rolled back" in Path("fencepost-results/gate.log").read_text()
+
+    correct = Path("worker.py").read_text()
+    for old, new, message in BROKEN_HEARTBEATS:
+        assert correct.count(old) == 1
+        Path("worker.py").write_text(correct.replace(old, new))
+        assert message in run(sys.executable, "-m", "pytest", "-n0", "-x", "stateful_tests", "-k", "heartbeat").stdout
+
+
+@pytest.mark.slow
+def test_an_operation_that_can_never_succeed_fails_with_a_message():
+    add_heartbeat(*HEARTBEAT_FILES)
+    edit("model/worker.py", "now_ms < ticket.lease_until < job.deadline", "False")
+    edit("worker.py", 'if row is None or ticket["lease_until"] >= row[1]:', "if True:")
+    assert "no call of heartbeat has changed the state" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
+    process = harness("-x", "--worker", "worker.py")
+    assert process.returncode == 1
+    assert "error: no sequence has reached heartbeat: a change; " in process.stdout
+
+
+@pytest.mark.slow
+def test_a_public_helper_fails_only_in_the_projects_own_file():
+    Path("client.py").write_text(Path("client.py").read_text() + "\n\ndef helper(): pass\n")
+    shutil.copy("client.py", "mine.py")
+    command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py", "-k", "unchecked"]
+    assert "nothing checks helper of client.py" in run(*command).stdout
+    assert run(*command, "--client", "mine.py").returncode == 0
+
+
+@pytest.mark.slow
+def test_the_harness_needs_three_packages_and_shows_its_coverage(monkeypatch):
+    """The other packages of this environment are hidden, Fencepost among them."""
+    Path("hidden").mkdir()
+    Path("hidden/sitecustomize.py").write_text(f"import sys; sys.modules.update(dict.fromkeys({NOT_NEEDED}))")
+    monkeypatch.setenv("PYTHONPATH", str(Path("hidden").resolve()))
+    process = harness("--client", "client.py")
+    assert process.returncode == 0
+    assert re.search(r"client.py: all \d+ situations were reached; the rarest:\n +\d+ sequences  \w+: ", process.stdout)
+
+
+@pytest.mark.slow
+def test_the_statistics_of_hypothesis_show_the_situations():
+    process = run(
+        sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py", "--hypothesis-show-statistics"
+    )
+    assert re.search(r"\d%, apply_event: a gap of one event\n", process.stdout)
+
+
+@pytest.mark.parametrize(("arguments", "has_note"), [("worker_postgres.py -x", True), ("worker.py", False)])
+def test_the_light_environment_names_the_full_one_for_other_files(monkeypatch, arguments, has_note):
+    replace_engine()
+    monkeypatch.setenv("TOX_ENV_NAME", "gate")
+    assert (f"run: tox run -e gate-full -- {arguments}\n" in gate(*arguments.split()).stdout) == has_note
 
 
 @pytest.mark.parametrize(
@@ -191,7 +306,7 @@ def test_a_should_clause_fails_only_a_strict_gate(arguments, status):
         ("import missing", "error: cannot be imported"),
         ("", "error: pytest exited with status 5"),
         ("import os\ndef test_exit(): os._exit(0)", "error: a call hung or ended its process"),
-        ("import pytest, signal\n@pytest.mark.timeout(1)\ndef test_hang(): signal.pause()", "error: a call hung"),
+        ("import signal\ndef test_hang(): signal.pause()", "error: a call hung"),
         (PROBE.replace("(8)", "(99)") + "    raise ValueError('a line\\n' * 99)", "  and 91 more"),
     ],
     ids=["import", "no tests", "exit", "hang", "many"],
@@ -199,6 +314,7 @@ def test_a_should_clause_fails_only_a_strict_gate(arguments, status):
 def test_however_the_tests_fail_the_gate_fails_briefly(source, message):
     replace_engine()
     replace_stateful_tests(source)
+    edit("stateful_tests/parts.py", "HANG_TIMEOUT_S = 300", "HANG_TIMEOUT_S = 5")
     process = gate("--client", "client.py")
     assert process.returncode == 1
     assert message in process.stdout

@@ -8,11 +8,13 @@ from random import Random
 
 import pytest
 
-from chaos.targets import PROJECT_ROOT, Call, Client, Worker
+from chaos.targets import PROJECT_ROOT, REOPEN, Call, Client, Worker
 from model import worker as model
+from model.arguments import History
 from stateful_tests.comparison import Comparison, Mismatch, compare
 from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.transcript import REOPEN, Transcript
+from stateful_tests.shrinking import shrink
+from stateful_tests.transcript import Transcript
 from tests.mutation.corpus import find_implementation
 
 ENQUEUE = Call("enqueue", "a", 5, 0, 9, 2)
@@ -28,7 +30,7 @@ def load_mutant(target, name, directory):
 def shortest_mismatch(target, module, calls, state=None):
     with pytest.raises(Mismatch) as raised:
         compare(target, module, state or target.model.State(), calls)
-    return raised.value.shortest()
+    return shrink(raised.value)
 
 
 def run_test_in(file, module, database):
@@ -45,17 +47,17 @@ def check_with_ruff(*files):
 def test_only_the_calls_that_matter_are_shown(tmp_path):
     mutant = load_mutant(Worker, "a lease is over one ms late", tmp_path)
     calls = [REOPEN, ENQUEUE, ENQUEUE, Call("enqueue", "b", 5, 0, 9, 2), CLAIM, CLAIM, LATE_FINISH]
-    ticket = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 2}'
+    ticket = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
     assert str(shortest_mismatch(Worker, mutant, calls)).splitlines() == [
-        "finish() is 'done', expected False",
+        "finish() is 'pending', expected False",
         "",
         "    con = open_queue(path)",
-        '    enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=9, max_attempts=2)',
-        '    claim(con, "v", now_ms=0, lease_ms=2)',
-        f'    finish(con, {ticket}, "ok", now_ms=2, delay_ms=0)',
+        '    enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
+        '    claim(con, "v", now_ms=0, lease_ms=5)',
+        f'    finish(con, {ticket}, "retry", now_ms=5, delay_ms=0)',
         "",
-        "  the model expects: Job(seq=1, id='a', status='leased', available_at=0, owner='v', lease_until=2, ...)",
-        "  SQLite has:        Job(seq=1, id='a', status='done', available_at=2, owner=None, lease_until=None, ...)",
+        "  the model expects: Job(seq=1, id='a', status='leased', available_at=0, owner='v', lease_until=5, reason=None, ...)",  # noqa: E501
+        "  SQLite has:        Job(seq=1, id='a', status='pending', available_at=5, owner=None, lease_until=None, reason='retry', ...)",  # noqa: E501
     ]
 
 
@@ -74,6 +76,12 @@ def test_only_the_calls_that_matter_are_shown(tmp_path):
         (Worker, "jobs has a further column", [ENQUEUE], None),
         (Worker, "a retry does not wait", [ENQUEUE, Call("run_once", "v", 0, "Retryable", 0, 0.02, 2)], None),
         (Worker, "an error of send's is wrapped", [ENQUEUE, Call("run_once", "v", 0, "KeyError", 0, 1, 2)], None),
+        (
+            Worker,
+            "the audit has a transaction of its own",
+            [Call("redrive", "a", 0, 9, "why", killed_at="after-audit")],
+            DEAD,
+        ),
         (Client, "the ACK has no LF", [Call("consume_line", b"EVENT 0 7\n")], None),
         (Client, "RESUME names the next event", [Call("receive", b"EVENT 0 7\nEVENT")], None),
     ],
@@ -88,13 +96,10 @@ def test_the_test_fails_on_the_bug_and_passes_after_the_fix(tmp_path, target, na
     check_with_ruff(file)
 
 
-def random_call(target, state, now_ms, random):
-    if target is Worker:
-        response = random.choice([True, 1, "Retryable", "Permanent", "KeyError"])
-        other = Call("run_once", "v", now_ms + 1, response, now_ms + random.randint(0, 2), 0.01, 2)
-    else:
-        other = Call("receive", b"EVENT 0 0\n" * random.randint(0, 12) + b"EVENT %d 0\r\n" % 10**50)
-    return random.choices([target.shipped().random_call(state, now_ms, random), other, REOPEN], [4, 2, 1])[0]
+def random_call(target, history, random):
+    operation = random.choice([each for each in target.operations if each.is_worth_trying(history)])
+    call = Call.pick(operation, history, random.choice)
+    return random.choice([call, call, call, REOPEN, *map(call.with_kill, operation.hooks)])
 
 
 @pytest.mark.parametrize("target", [Worker, Client])
@@ -104,10 +109,13 @@ def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
     files = []
     for length in range(16):
         with closing(Comparison(target, module, target.model.State())) as run:
-            for now_ms in range(length):
-                run.check_call(random_call(target, run.state, now_ms, random))
+            history = History(run.state)
+            for _ in range(length):
+                history = target.advance(history, run.check(random_call(target, history, random)).call)
         transcript = Transcript(target, run.initial_state, run.steps, "", run.state, None)
         files.append(write_regression_test(transcript, tmp_path))
         run_test_in(files[-1], module, tmp_path / f"{length}.db")
     assert len(set(files)) == len(files)
+    for helper in ("kill_at(", "run_sql(" if target is Worker else "answers_to("):
+        assert any(helper in file.read_text() for file in files)
     check_with_ruff(*files)

@@ -1,51 +1,138 @@
-"""The state machines in ``stateful_tests`` find a mutant of every operation, and shrink the calls that show it."""
+"""The state machines in ``stateful_tests`` alone find mutants that need a history or a boundary, and shrink them."""
 
 import subprocess
 import sys
-import types
 from pathlib import Path
 
 import pytest
 from hypothesis import seed
-from hypothesis.stateful import run_state_machine_as_test
 
-from stateful_tests.support import SETTINGS
+from stateful_tests.comparison import Mismatch
+from stateful_tests.machine import run_machine
+from stateful_tests.shrinking import shrink
 from stateful_tests.test_client import ReceiverMachine
 from stateful_tests.test_worker import LeaseQueueMachine
-from tests.mutation.corpus import find_implementation
+from tests.mutation.corpus import find_implementation, shipped_file
 
 MACHINES = {"worker": LeaseQueueMachine, "client": ReceiverMachine}
+FIRST_TICKET = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
+
+COMPARISONS = [
+    "CASE WHEN attempts >= max_attempts{} THEN 0",
+    "THEN 0 ELSE deadline{} END",
+    "  WHEN attempts >= max_attempts{} THEN lease_until",
+    "THEN lease_until{} ELSE max(",
+    "max(deadline{}, lease_until)",
+    "max(deadline, lease_until{})",
+    "THEN available_at{} ELSE lease_until END",
+    "THEN available_at ELSE lease_until{} END",
+    "CASE WHEN deadline <= :now_ms{} THEN",
+    "{{_DIES}} <= :now_ms{}",
+    "{{_DUE}} <= :now_ms{} AND seq",
+    "SELECT attempts >= max_attempts{}, deadline",
+    ":now_ms < lease_until{}",
+    ":now_ms < deadline{}",
+    "min(now_ms + lease_ms{}, deadline)",
+    "min(now_ms + lease_ms, deadline{})",
+    "now_ms + delay_ms >= deadline{}",
+    "if second_ms < first_ms{}:",
+]
+"""Each comparison of times or attempts in ``worker.py``, with a place to add or subtract 1."""
+OFF_BY_ONE = [
+    *((text.format(""), text.format(offset)) for text in COMPARISONS for offset in (" + 1", " - 1")),
+    *(
+        (f"AND {column} = :{name}", f"AND {column} {operator} :{name}")
+        for column, name in [("token", "token"), ("attempts", "attempt"), ("lease_until", "lease_until")]
+        for operator in (">=", "<=")
+    ),
+    ("= n AND {_DUE} <= :now_ms", "= n AND {_DUE} < :now_ms"),  # one more is harmless, since this only finds a bucket
+]
+NEED_A_HISTORY = {
+    "an old token is good after a redrive": (
+        "AND token = :token",
+        "AND (token = :token OR EXISTS (SELECT 1 FROM redrives WHERE id = :id AND token >= :token))",
+    ),
+    "the previous ticket finishes the lease of its successor": (
+        "AND token = :token\n  AND attempts = :attempt AND lease_until = :lease_until",
+        "AND token - :token = attempts - :attempt AND (token > :token OR lease_until = :lease_until)",
+    ),
+    "a second redrive keeps the attempts": (
+        "SET status = 'pending', attempts = 0,",
+        "SET status = 'pending', attempts = iif((SELECT count(*) FROM redrives WHERE id = :id) > 1, attempts, 0),",
+    ),
+    "a takeover is not counted as an attempt": (
+        "token = :token, attempts = :attempt,",
+        "token = :token, attempts = iif(status = 'leased', attempts, :attempt),",
+    ),
+    "after a redrive, the token counts as the attempts": (
+        "SELECT attempts >= max_attempts, deadline",
+        "SELECT token >= max_attempts, deadline",
+    ),
+    "a job that is done can be enqueued with another quantity": (
+        "SELECT qty FROM jobs WHERE id = :id",
+        "SELECT iif(status = 'done', :qty, qty) FROM jobs WHERE id = :id",
+    ),
+}
 
 
-def failure_report(exercise, mutant_name):
-    """Run the exercise's state machine against a mutant, with a fixed seed. Return what Hypothesis reports."""
-    module = types.ModuleType(exercise)
-    exec(find_implementation(exercise, mutant_name).source, vars(module))  # noqa: S102 - our own test data
-    machine = type("Mutated", (MACHINES[exercise],), {exercise: module})
-    with pytest.raises(AssertionError) as failure:
-        run_state_machine_as_test(seed(0)(machine), settings=SETTINGS)
-    return "\n".join([str(failure.value), *failure.value.__notes__])
+def seeded(exercise, number):
+    """Return a subclass of the exercise's machine, since ``seed`` changes the class that it is given."""
+    return seed(number)(type("Seeded", (MACHINES[exercise],), {}))
+
+
+def mismatch_with(exercise, source, directory, seed_number=0):
+    machine = seeded(exercise, seed_number)
+    file = directory / f"{exercise}.py"
+    file.write_text(source)
+    with pytest.raises(Mismatch) as failure:
+        run_machine(machine, machine.target(file).load())
+    return failure.value
+
+
+def report_on(exercise, mutant_name, directory):
+    """Return the lines of the shrunk failure."""
+    return str(shrink(mismatch_with(exercise, find_implementation(exercise, mutant_name).source, directory))).split(
+        "\n"
+    )
 
 
 def calls_in(report):
-    """Return the rules of the shrunk example, without the invariants, which take no arguments."""
-    return [line for line in report.splitlines() if "state." in line and not line.endswith("()")]
+    """Return the calls after the first opening of the database."""
+    return [line.strip() for line in report if line.startswith("    ")][1:]
 
 
-def test_a_late_finish_is_found_shrunk_and_reproducible():
-    report = failure_report("worker", "a late finish is accepted while no one else claims")
-    assert report.startswith("run_once()['status'] is 'done', expected 'stale'")
-    assert calls_in(report)[1:] == [
-        "state.run_once(elapsed_ms=0, jitter=0, lease_ms=1, owner='v', response=True, send_ms=1)"
+def changed_worker(old, new):
+    source = shipped_file("worker").read_text()
+    assert source.count(old) == 1
+    return source.replace(old, new)
+
+
+def test_a_late_finish_is_found_shrunk_and_reproducible(tmp_path):
+    source = find_implementation("worker", "a late finish is accepted while no one else claims").source
+    mismatch = mismatch_with("worker", source, tmp_path)
+    assert calls_in(str(shrink(mismatch)).split("\n")) == [
+        'enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
+        'claim(con, "v", now_ms=0, lease_ms=5)',
+        f'finish(con, {FIRST_TICKET}, "retry", now_ms=5, delay_ms=0)',
     ]
-    assert "@reproduce_failure(" in report
+    assert "@reproduce_failure(" in "".join(mismatch.__notes__)
+
+
+def test_a_bug_that_only_a_kill_shows_is_found_and_shrunk(tmp_path):
+    report = report_on("worker", "the audit has a transaction of its own", tmp_path)
+    assert calls_in(report) == [
+        'enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
+        'claim(con, "v", now_ms=20, lease_ms=5)',
+        'redrive(con, "a", now_ms=20, ttl_ms=20, note="why")  # SIGKILL at after-audit',
+        "con = open_queue(path)",
+    ]
 
 
 @pytest.mark.slow
-def test_a_wrong_total_is_found_and_shrunk():
-    report = failure_report("client", "a total forgets what it was")
-    assert report.startswith("rows.checkpoint[0].total is 0, expected 7")
-    assert calls_in(report) == ["state.apply_event(delta=7, seq=0)", "state.apply_event(delta=0, seq=1)"]
+def test_a_wrong_total_is_found_and_shrunk(tmp_path):
+    report = report_on("client", "a total forgets what it was", tmp_path)
+    assert report[0] == "rows.checkpoint[0].total is 7, expected 14"
+    assert calls_in(report) == [r'answers_to(client, path, [b"EVENT 0 7\n", b"EVENT 0 7\n", b"EVENT 1 7\n"])']
 
 
 @pytest.mark.slow
@@ -53,15 +140,37 @@ def test_a_wrong_total_is_found_and_shrunk():
     ("exercise", "mutant_name", "message"),
     [
         ("worker", "a new job has the token 1", "rows.jobs[0].token is 1, expected 0"),
-        ("worker", "the ticket has the attempt before", "run_once() raises ValueError, expected {'id': 'a',"),
-        ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'done'"),
+        ("worker", "the ticket has the attempt before", "claim()['attempt'] is 0, expected 1"),
+        ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'dead'"),
         ("worker", "the audit has the next token", "rows.redrives[0].token is 1, expected 0"),
         ("client", "the ACK has no LF", r"consume_line() is b'ACK 0', expected b'ACK 0\n'"),
-        ("client", "RESUME names the next event", r"answers_to() is b'RESUME 0\n', expected b'RESUME -1\n'"),
+        ("client", "RESUME names the next event", r"answers_to() is b'RESUME 0\nACK 0\n', expected b'RESUME -1\n"),
     ],
 )
-def test_a_mutant_of_each_other_operation_is_found(exercise, mutant_name, message):
-    assert message in failure_report(exercise, mutant_name)
+def test_a_mutant_of_each_other_operation_is_found(tmp_path, exercise, mutant_name, message):
+    assert report_on(exercise, mutant_name, tmp_path)[0].startswith(message)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new"), OFF_BY_ONE, ids=[new for _, new in OFF_BY_ONE])
+def test_every_comparison_that_is_off_by_one_is_found(tmp_path, old, new):
+    assert "expected" in shrink(mismatch_with("worker", changed_worker(old, new), tmp_path)).problem
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", NEED_A_HISTORY)
+def test_a_bug_that_needs_a_history_is_found_and_shrunk(tmp_path, name):
+    transcript = shrink(mismatch_with("worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path))
+    assert "expected" in transcript.problem
+    assert 3 <= len(transcript.steps) <= 8
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("exercise", MACHINES)
+def test_every_situation_is_reached_in_several_sequences(exercise):
+    machine = seeded(exercise, 1)
+    coverage = run_machine(machine, machine.target.shipped().load())
+    assert {situation: count for situation, count in coverage.items() if count < 10} == {}
 
 
 @pytest.mark.slow

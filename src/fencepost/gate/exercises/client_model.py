@@ -16,6 +16,7 @@ from itertools import product
 
 from fencepost.gate.exercises.model import client as reference
 from fencepost.gate.exercises.model.client import MAX_DELTA, Checkpoint, Error, State, format_line
+from fencepost.gate.exercises.model.operations import OPERATIONS
 from fencepost.gate.exercises.reference_errors import as_step
 from fencepost.model.base import Call, Invariant, Model, Raised, Step
 
@@ -69,7 +70,7 @@ class Receiver(Model):
 
     @property
     def hooks(self) -> dict[str, dict[str, bool]]:
-        return reference.HOOKS
+        return {name: dict(OPERATIONS[name].hooks) for name in ("apply_event", "consume_line")}
 
     @property
     def invariants(self) -> dict[str, Invariant]:

@@ -15,6 +15,7 @@ from functools import cached_property, lru_cache
 from itertools import combinations, product
 
 from fencepost.gate.exercises.model import worker as reference
+from fencepost.gate.exercises.model.operations import OPERATIONS
 from fencepost.gate.exercises.model.worker import Job, Lease, State
 from fencepost.gate.exercises.reference_errors import as_step
 from fencepost.model.base import Call, Invariant, Model, Step
@@ -91,7 +92,7 @@ class Queue(Model):
 
     @property
     def hooks(self) -> dict[str, dict[str, bool]]:
-        return reference.HOOKS
+        return {name: dict(OPERATIONS[name].hooks) for name in ("claim", "finish", "redrive")}
 
     @property
     def invariants(self) -> dict[str, Invariant]:

@@ -1,0 +1,106 @@
+"""The operations of both programs, each declared once.
+
+The rules of the state machines, the properties of transactions and arguments, and the chaos experiments all derive
+from these two tables.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from . import arguments as arg
+from . import client, worker
+from .arguments import Argument, History
+
+Choose = Callable[[Sequence[Any]], Any]
+"""Returns one of the options. Behind it is Hypothesis, or a random generator."""
+
+ROLLED_BACK = False
+COMMITTED = True
+
+
+@dataclass(frozen=True)
+class Operation:
+    """A function of a program, and its model."""
+
+    model: Callable[..., tuple[Any, object]]
+    """Takes a state and the arguments. The program's function has the same name."""
+    arguments: Sequence[Argument]
+    hooks: Mapping[str, bool] = field(default_factory=dict)
+    """The fault hooks, in order, and what becomes of the change after a crash at each."""
+    needs: tuple[str, ...] = ()
+    """A call is worth trying only if some job has one of these statuses."""
+    is_transaction: bool = True
+    """Whether the function takes a connection, and is a single transaction on it."""
+
+    @property
+    def name(self) -> str:
+        return self.model.__name__
+
+    def is_worth_trying(self, history: History) -> bool:
+        return not self.needs or bool(history.jobs(*self.needs))
+
+    def pick_arguments(self, history: History, choose: Choose) -> list[Any]:
+        values: list[Any] = []
+        while len(values) < len(self.arguments):
+            values.append(choose(self.next_options(history, values)))
+        return values
+
+    def variations(self, history: History, values: Sequence[Any]) -> Iterator[list[Any]]:
+        """Yield the lists of arguments that differ from this one in a single place."""
+        for position, value in enumerate(values):
+            for option in dict.fromkeys(self.next_options(history, values[:position])):
+                if option != value:
+                    yield [*values[:position], option, *values[position + 1 :]]
+
+    def time_in(self, values: Sequence[Any]) -> int | None:
+        """Return the last time among the first arguments of a call."""
+        times = [value for each, value in zip(self.arguments, values, strict=False) if each.allowed is arg.TIMES]
+        return times[-1] if times else None
+
+    def next_options(self, history: History, values: Sequence[Any]) -> Sequence[Any]:
+        """Return the options of the argument that follows these. A duration depends on the time of its own call."""
+        return self.arguments[len(values)].options(history.at(self.time_in(values)))
+
+    def hooks_reached(self, state: Any, arguments: Sequence[Any]) -> Mapping[str, bool]:
+        """Return the hooks of a call. A call that changes nothing has none, nor has a claim that only quarantines."""
+        after, result = self.model(state, *arguments)
+        return {} if after == state or result is None else self.hooks
+
+
+QUEUE = (
+    Operation(worker.enqueue, [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.MAX_ATTEMPTS]),
+    Operation(
+        worker.claim,
+        [arg.OWNER, arg.NOW, arg.LEASE],
+        hooks={"after-claim": ROLLED_BACK, "after-commit": COMMITTED},
+        needs=("pending", "leased"),
+    ),
+    Operation(
+        worker.finish,
+        [arg.TICKET, arg.OUTCOME, arg.NOW, arg.DELAY],
+        hooks={"after-finish": ROLLED_BACK, "after-commit": COMMITTED},
+        needs=("leased",),
+    ),
+    Operation(
+        worker.redrive,
+        [arg.DEAD_ID, arg.NOW, arg.TTL, arg.NOTE],
+        hooks={"after-audit": ROLLED_BACK, "after-redrive": ROLLED_BACK, "after-commit": COMMITTED},
+        needs=("dead",),
+    ),
+    Operation(
+        worker.run_once,
+        [arg.OWNER, arg.CLAIM_TIME, arg.RESPONSE, arg.FINISH_TIME, arg.JITTER, arg.LEASE],
+        needs=("pending", "leased"),
+        is_transaction=False,
+    ),
+    Operation(worker.edit, [arg.CHANGE], needs=("pending", "leased"), is_transaction=False),  # plain SQL
+)
+
+RECEIVER = (
+    Operation(client.apply_event, [arg.SEQ, arg.DELTA], hooks={"after-total": ROLLED_BACK, "after-commit": COMMITTED}),
+    Operation(client.consume_line, [arg.LINE], hooks={"after-total": ROLLED_BACK, "after-commit": COMMITTED}),
+    Operation(client.receive, [arg.SENT], is_transaction=False),  # a whole session of run_client
+)
+
+OPERATIONS = {operation.name: operation for operation in (*QUEUE, *RECEIVER)}
