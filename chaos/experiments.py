@@ -22,7 +22,7 @@ from model.arguments import History
 from model.operations import Operation
 
 MAX_WALK_LENGTH = 20
-MAX_WALKS = 2000  # for each shipped operation, about one walk in ten ends in a suitable call
+MAX_WALKS = 2000  # for each shipped operation, more than one walk in ten ends in a suitable call
 
 # For ``claim_concurrently`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
 JOB_ID = "snack"

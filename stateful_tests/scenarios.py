@@ -1,7 +1,7 @@
 """Arbitrary states of the models, calls to make in them, and real databases that hold such a state.
 
-A state machine reaches only the states that a few calls lead to. Here the rows are written with plain SQL, so a job
-can be in its last attempt, or a millisecond from its deadline, from the start.
+A state machine starts with no rows. Here the rows are written with plain SQL, so a job can be in its sixteenth attempt,
+or at the end of time, from the start.
 """
 
 import sqlite3
@@ -93,7 +93,7 @@ def scenarios(draw: st.DrawFn, operation: Operation) -> Scenario:
     call = Call.pick(operation, history, chooser(draw))
     rivals = [call, Call.pick(operation, history, chooser(draw))]
     if operation in QUEUE:
-        rivals.append(Call("claim", "w", min(call.now_ms + 50, TIMES[-1]), 50))
+        rivals.append(Call("claim", "w", history.now_ms + 50, 50))
     return Scenario(history.state, call, draw(st.sampled_from(rivals)))
 
 

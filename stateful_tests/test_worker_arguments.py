@@ -4,7 +4,7 @@ import copy
 import math
 import sqlite3
 from collections import OrderedDict, UserDict
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from model import worker as model
 from model.arguments import ATTEMPTS, DURATIONS, History, Kind
-from model.operations import QUEUE
+from model.operations import OPERATIONS, QUEUE
 from stateful_tests.scenarios import plainest_call
 from stateful_tests.support import SETTINGS, assert_same
 
@@ -131,10 +131,10 @@ def check_arguments_are_kept(worker, con, function, arguments):
         assert {name: arguments[name] for name in original} == original
 
 
-def call_with(worker, con, parameter, value):
+def call_with(worker, con, parameter, value, **others):
     """Call a function with this value for one parameter, or for one key of it, and valid values for the others."""
     function, name, *keys = parameter.split(".")
-    arguments = copy.deepcopy(VALID_ARGUMENTS[function])
+    arguments = copy.deepcopy(VALID_ARGUMENTS[function] | others)
     if keys:
         arguments[name][keys[0]] = value
     else:
@@ -176,11 +176,15 @@ def test_an_invalid_argument_is_rejected_before_the_database_is_locked(programs,
 
 
 def is_rejected(worker, con, parameter, value):
-    try:
-        call_with(worker, con, parameter, value)
-    except ValueError:
-        return True
-    return False
+    """Try each mode of the function, such as each outcome: a delay must be valid even if no retry needs it."""
+    operation = OPERATIONS.get(parameter.partition(".")[0])
+    arguments = operation.arguments if operation else []
+    modes = [{each.name: word} for each in arguments if isinstance(each.allowed, tuple) for word in each.allowed]
+    for mode in modes or [{}]:
+        with suppress(ValueError):
+            call_with(worker, con, parameter, value, **mode)
+            return False
+    return True
 
 
 def test_the_order_of_the_keys_of_a_ticket_does_not_matter(programs, worker):
