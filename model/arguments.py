@@ -120,10 +120,10 @@ def _forgeries(ticket: worker.Lease) -> Iterator[worker.Lease]:
 
 
 def _ids_to_enqueue(history: History) -> list[str]:
-    """Return a new id, and those of the latest jobs."""
+    """Return two new ids, and those of the latest jobs."""
     known = [job.id for job in history.state.jobs]
-    new = next((job_id for job_id in JOB_IDS if job_id not in known), f"job{len(known) + 1}")
-    return [new, new, *known[-2:]]
+    unused = [job_id for job_id in (*JOB_IDS, f"job{len(known)}", f"other{len(known)}") if job_id not in known]
+    return [*unused[:2], *known[-2:]]
 
 
 def _ids_to_redrive(history: History) -> list[str]:
