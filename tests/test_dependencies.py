@@ -3,6 +3,7 @@
 import ast
 import re
 import shlex
+import subprocess
 import sys
 import tomllib
 
@@ -53,3 +54,9 @@ def test_a_page_tells_the_reader_to_install_what_its_examples_import(name):
     available = ALWAYS_THERE | modules_of(requirements) | set(OWN_MODULE.findall(page))
     imported = {module for example in PYTHON_BLOCK.findall(page) for module in imported_by(example)}
     assert imported - available == set()
+
+
+def test_importing_the_package_loads_no_tool_of_reproducers():
+    code = "import sys, fencepost; print(*sys.modules); print(fencepost.killed.__module__)"
+    modules, home = subprocess.check_output([sys.executable, "-c", code], text=True).splitlines()  # noqa: S603
+    assert {home, "sqlite3", "asyncio", "pytest", "hypothesis"}.isdisjoint(modules.split())

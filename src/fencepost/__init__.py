@@ -1,7 +1,7 @@
 """Find race conditions and crash bugs in code that keeps its state in files or in a database.
 
 Every check file and every short reproducer imports this module, so it must stay cheap to import: nothing here may load
-pytest, Hypothesis, asyncio or the driver of a database server.
+pytest, Hypothesis, asyncio, the driver of a database server, or the tools of reproducers.
 
 PYTEST_DONT_REWRITE keeps pytest from warning if this module was imported before it loads the plugin.
 """
@@ -14,31 +14,31 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.base.declarations import at_least_once, busy, compensated, invariant, setup, unchecked
 from fencepost.base.host import require_supported_platform
-from fencepost.gate.reproducer.public_tools import (
-    at_once,
-    awaited,
-    before_statement,
-    begin_call,
-    beside_a_copy,
-    both_halfway,
-    cancelled,
-    copied_within,
-    in_a_copy,
-    in_own_loop,
-    in_turns,
-    in_two_threads,
-    interrupted,
-    killed,
-    meanwhile,
-    python,
-    while_read,
-    while_written,
-)
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.program.inside import did
 
 if TYPE_CHECKING:
+    from fencepost.gate.reproducer.public_tools import (
+        at_once,
+        awaited,
+        before_statement,
+        begin_call,
+        beside_a_copy,
+        both_halfway,
+        cancelled,
+        copied_within,
+        in_a_copy,
+        in_own_loop,
+        in_turns,
+        in_two_threads,
+        interrupted,
+        killed,
+        meanwhile,
+        python,
+        while_read,
+        while_written,
+    )
     from fencepost.gate.runner.confirm_bug import confirm_bug
     from fencepost.races.postgres import postgres
     from fencepost.races.public import RaceFound, RaceWarning, race
@@ -60,6 +60,8 @@ _LAZY = {
     "sqlite": "fencepost.races.sqlite",
 }
 """The module of each name that is imported when it is first used."""
+_TOOLS = "fencepost.gate.reproducer.public_tools"
+"""The module of all other public names that are not imported above."""
 
 __all__ = [  # noqa: RUF022 - grouped by use
     # For races in ordinary tests.
@@ -139,10 +141,10 @@ def checks(
 if not TYPE_CHECKING:  # or a type checker would accept any misspelled name
 
     def __getattr__(name: str) -> object:
-        if name not in _LAZY:
+        if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         require_supported_platform()
-        return getattr(importlib.import_module(_LAZY[name]), name)
+        return getattr(importlib.import_module(_LAZY.get(name, _TOOLS)), name)
 
     def __dir__() -> list[str]:
-        return sorted({*globals(), *_LAZY})
+        return sorted({*globals(), *__all__})
