@@ -2,16 +2,12 @@
 
 import os
 import signal
-import zlib
 from collections.abc import Iterator
 from unittest import mock
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
-
-SLICES = 3
-"""With a third of the slow tests, ``.ci/run`` takes about an hour on two cores."""
 
 # By default, Hypothesis fails a test if an example is slow to draw or to run, as any example is on a busy machine.
 # Settings inherit from the profile when they are created, which can be before ``pytest_configure``.
@@ -22,24 +18,6 @@ settings.load_profile("untimed")
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     if not pluginmanager.has_plugin("timeout"):  # the harness runs without it
         parser.addini("timeout", "ignored without pytest-timeout")
-    parser.addoption(
-        "--slice",
-        metavar="COMMIT",
-        type=lambda commit: int(commit, 16) % SLICES,
-        help=f"run the essential tests, and the one of {SLICES} slices of the other files that this hash selects",
-    )
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if (chosen := config.getoption("slice")) is not None:
-        config.hook.pytest_deselected(items=[item for item in items if not _is_in_slice(item, chosen)])
-        items[:] = [item for item in items if _is_in_slice(item, chosen)]
-
-
-def _is_in_slice(item: pytest.Item, chosen: int) -> bool:
-    """A file stays together, because its tests share servers."""
-    file, _, _ = item.nodeid.partition("::")
-    return item.get_closest_marker("essential") is not None or zlib.crc32(file.encode()) % SLICES == chosen
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -111,6 +111,7 @@ def anchor_of(heading):
 PAGES_WITH_COMMANDS = [page for page in PAGES if "```console" in (ROOT / page).read_text()]
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "page",

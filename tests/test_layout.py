@@ -1,6 +1,7 @@
 """Rules for imports and patches, besides the layers that import-linter enforces."""
 
 import ast
+import functools
 import graphlib
 import re
 import sys
@@ -84,10 +85,15 @@ def modules_in_package():
 MODULES = modules_in_package()
 
 
+def nodes_in(file):
+    return list(ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
+
+
+@functools.cache  # several tests need the imports of every module
 def imports_of(file):
     """Return the modules that a file imports, also within functions. A relative import starts with a dot."""
     modules = set()
-    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+    for node in nodes_in(file):
         if isinstance(node, ast.Import):
             modules.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -120,7 +126,7 @@ def test_the_package_has_no_relative_imports():
 def linux_only_names_in(file):
     """Return the matching attributes, imported names and paths. Docstrings and comments may mention any."""
     names = []
-    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+    for node in nodes_in(file):
         match node:
             case ast.Attribute(attr=name):
                 names.append(name)
@@ -139,7 +145,7 @@ def test_what_needs_linux_stays_in_its_modules():
 
 def possible_patches_in(file):
     """Return the uses of ``setattr`` and the like, and the assignments of a function or to something imported."""
-    nodes = list(ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
+    nodes = nodes_in(file)
     imported = {node.asname or node.name for node in nodes if isinstance(node, ast.alias) and not node.name.isupper()}
     methods = {child for node in nodes if isinstance(node, ast.ClassDef) for child in node.body}
     functions = {node.name for node in {*nodes} - methods if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}

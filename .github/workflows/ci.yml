@@ -1,3 +1,4 @@
+# This workflow has never run, because the project is not on GitHub. It has only been checked with actionlint.
 name: CI
 
 on:
@@ -20,7 +21,7 @@ jobs:
   test:
     name: Python ${{ matrix.python }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60 # it takes about 25 minutes on two idle cores
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -35,6 +36,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes strace
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run -e gate
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run
+      - run: .venv/bin/tox run -e docs
       - run: .venv/bin/tox run -m platforms
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
@@ -46,7 +48,7 @@ jobs:
   # The tests that the README's command leaves out, and a sample of the mutation tests.
   slow:
     runs-on: ubuntu-latest
-    timeout-minutes: 180 # it takes about an hour on two idle cores
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -25,6 +25,7 @@ unlock:
 """
 
 
+@pytest.mark.integration
 def test_the_format_of_a_saved_baseline_does_not_change(tmp_path):
     run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all"), RunSettings(keep=True))
     assert (tmp_path / "mine.answers.txt").read_text() == SAVED

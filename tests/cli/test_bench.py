@@ -9,6 +9,8 @@ from tests.check_files import REDIS_LIST
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost
 
+pytestmark = pytest.mark.integration
+
 START_OF_TAKE = "    row ="
 
 

@@ -9,6 +9,8 @@ import pytest
 from tests.cli.helpers import INBOX, fencepost, start_interruptible
 from tests.storage.guard.support import NOTES
 
+pytestmark = pytest.mark.integration
+
 
 def chaos(directory, *arguments):
     return fencepost(directory, "chaos", *arguments)

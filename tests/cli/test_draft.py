@@ -130,6 +130,7 @@ class Leases:
 """
 
 
+@pytest.mark.integration
 def test_a_method_that_needs_an_object_gets_it_from_the_operation_that_returns_its_type(tmp_path):
     (tmp_path / "leases.py").write_text(LEASES)
     process = draft(tmp_path, "leases:Leases")
@@ -153,12 +154,14 @@ class Jobs:
 """
 
 
+@pytest.mark.integration
 def test_a_method_that_only_creates_the_file_with_example_values_gets_an_id(tmp_path):
     (tmp_path / "jobs.py").write_text(JOBS)
     assert draft(tmp_path, "jobs:Jobs").returncode == 0
     assert "def remove(jobs, add):" in (tmp_path / "check_jobs.py").read_text()
 
 
+@pytest.mark.integration
 def test_an_existing_file_is_not_overwritten(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     (tmp_path / "check_box.py").write_text("mine")
@@ -200,6 +203,7 @@ def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name, message):
     assert list(tmp_path.glob("check_*")) == []
 
 
+@pytest.mark.integration
 def test_a_draft_that_cannot_open_the_class_is_shown_instead_of_written(tmp_path):
     (tmp_path / "box.py").write_text(BOX.replace("sqlite3.connect(path,", "sqlite3.connect(path, size + 1,"))
     process = draft(tmp_path, "box:Box")

@@ -5,6 +5,8 @@ import pytest
 from tests.cli.errors import error_message
 from tests.cli.helpers import fencepost
 
+pytestmark = pytest.mark.integration
+
 # In these histories, "{}" stands for the result of the last call.
 LOG = """\
 INFO  jepsen.util - 0	:invoke	:write	3

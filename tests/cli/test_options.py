@@ -5,6 +5,8 @@ import pytest
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost, gate, written
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize(
     ("command_line", "message"),

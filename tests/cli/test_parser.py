@@ -4,6 +4,8 @@ import pytest
 
 from tests.cli.helpers import fencepost
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("option", ["--seed", "--sed", "--efort"])
 def test_an_option_of_another_command_is_not_suggested(tmp_path, option):

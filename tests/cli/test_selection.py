@@ -36,6 +36,7 @@ def rerun_first_failure(directory):
     return fencepost(directory, *arguments)
 
 
+@pytest.mark.integration
 def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     process = gate(tmp_path, f"{INBOX}::kill[taken]")
     assert process.returncode == 2

@@ -12,6 +12,8 @@ import pytest
 from tests.check_files import RACY, REDIS_LIST
 from tests.cli.helpers import COMMAND, environment, gate, result_file, run, written
 
+pytestmark = pytest.mark.integration
+
 HOSTILE = "r\xf6d \x1b[31m\n```\n# A heading\n::error::a command ##[error]another"
 IN_A_NAMESPACE = ["unshare", "--map-root-user", "--mount", "sh", "-c"]
 

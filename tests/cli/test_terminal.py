@@ -13,6 +13,8 @@ import pytest
 from tests.check_files import RACY
 from tests.cli.helpers import COMMAND, INBOX, environment, gate, run, written
 
+pytestmark = pytest.mark.integration
+
 GATE = [*COMMAND, "gate", "-n1", "--seed", "1"]
 FAILING_CHECK = "racy.py::interleave[short]"
 ESCAPE_SEQUENCE = re.compile(r"\x1b\[[\d;]*[mK]")

@@ -324,6 +324,7 @@ SLOW = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "case", [pytest.param(case, marks=pytest.mark.slow) if case in SLOW else case for case in CASES]
 )

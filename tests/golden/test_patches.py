@@ -3,9 +3,12 @@
 import subprocess
 import sys
 
+import pytest
+
 from tests.golden.test_golden import HERE, RECORD
 
 
+@pytest.mark.integration
 def test_the_list_of_patches_is_current(tmp_path):
     actual = subprocess.check_output([sys.executable, HERE / "list_patches.py", tmp_path], text=True)  # noqa: S603 - our own program
     file = HERE / "expected" / "patches.txt"

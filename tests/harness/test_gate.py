@@ -47,7 +47,7 @@ def test_seed(number):
     pathlib.Path(f"seed {core.global_force_seed} on {os.environ['PYTEST_XDIST_WORKER']}").touch()
 """
 
-pytestmark = pytest.mark.essential
+pytestmark = [pytest.mark.integration, pytest.mark.essential]
 
 
 @pytest.fixture(autouse=True)

@@ -102,6 +102,7 @@ def random_call(target, history, random):
     return random.choice([call, call, call, REOPEN, *map(call.with_kill, operation.hooks)])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("target", [Worker, Client])
 def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
     random = Random(0)

@@ -39,6 +39,7 @@ def summary_if_found_by(monkeypatch, *finders):
     return list(summary(tally, options))
 
 
+@pytest.mark.integration
 def test_a_mutant_is_found_by_its_recorded_check():
     run = run_mutation_tests(MUTANT, "--quick")
     assert (run.returncode, run.stderr) == (0, "")

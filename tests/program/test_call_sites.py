@@ -66,6 +66,7 @@ for walk in (lambda: [site.function for site in call_stack(frame)],
 """
 
 
+@pytest.mark.integration
 def test_a_thread_may_return_during_any_garbage_collection_while_its_stack_is_read(tmp_path):
     """This runs in a process of its own, because a failure corrupts memory."""
     script = tmp_path / "walk.py"

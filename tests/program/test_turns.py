@@ -1,6 +1,8 @@
 import subprocess
 import sys
 
+import pytest
+
 PROLOGUE = """
 import sqlite3
 from fencepost import begin_call, both_halfway, in_turns
@@ -38,6 +40,7 @@ def test_three_processes_follow_a_schedule(tmp_path):
     assert letters(tmp_path, f"in_turns({turns}, watch=[statements], timeout_s=60)") == "baccba"
 
 
+@pytest.mark.integration
 def test_a_turn_ends_if_its_process_waits_for_a_lock(tmp_path):
     code = """
 a, b = (writer(letter, "BEGIN IMMEDIATE", "COMMIT") for letter in "ab")

@@ -11,6 +11,8 @@ import pytest
 
 from fencepost.storage.postgres.server import _shared_cluster
 
+pytestmark = pytest.mark.integration
+
 PROJECT = Path(__file__).with_name("django_project")
 USER = "django_user"
 PASSWORD = "django-password"  # noqa: S105 - of a temporary server

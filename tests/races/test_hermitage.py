@@ -14,6 +14,8 @@ import pytest
 import fencepost
 from tests.races.clients import postgres_clients
 
+pytestmark = pytest.mark.integration
+
 PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 
 POSSIBLE = {

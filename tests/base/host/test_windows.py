@@ -9,6 +9,8 @@ import pytest
 from tests.check_files import RACY
 from tests.cli.helpers import COMMAND, environment, run
 
+pytestmark = pytest.mark.integration
+
 MESSAGE = "unsupported platform: Fencepost requires Linux or macOS; on Windows, use WSL"
 PYTEST = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "--tb=line"]
 TESTS = """

@@ -13,6 +13,8 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.runner import Check, Status
 from tests.check_files import run_check, write_check_file
 
+pytestmark = pytest.mark.integration
+
 needs_strace = pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
 
 ACCOUNTS = """

@@ -19,6 +19,7 @@ from tests.gate.techniques.support import assert_passed, check_source
 NO_BUDGET = "\nimport fencepost.gate.engine.context\nfencepost.gate.engine.context.TRIALS_PER_CHECK = 0\n"
 
 
+@pytest.mark.integration
 def test_each_outcome_is_tried_even_without_a_budget(tmp_path):
     result = check_source(tmp_path, INBOX + NO_BUDGET, Check("blocked", "take"))
     assert_passed(result)

@@ -5,6 +5,8 @@ import pytest
 from fencepost.gate.runner import Status
 from tests.gate.engine.counter import STORAGES, check_counter, read_log
 
+pytestmark = pytest.mark.integration
+
 TRIAL_COUNT = 32  # without reuse, each of them would open three handles
 
 LOSES_AN_UPDATE_IN_ITS_FIRST_CALL = """

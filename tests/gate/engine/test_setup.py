@@ -11,6 +11,8 @@ from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import write_check_file
 from tests.gate.techniques.support import assert_passed, check_source, difference, run_reproducer
 
+pytestmark = pytest.mark.integration
+
 RACE = Check("interleave", "buy", effort=0.1)
 
 SEED = """

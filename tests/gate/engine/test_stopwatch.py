@@ -4,6 +4,8 @@ import os
 import time
 from contextlib import ExitStack
 
+import pytest
+
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.stopwatch import Stopwatch
 
@@ -17,6 +19,7 @@ def spin_on_the_first_cpu(pipe):
         pass
 
 
+@pytest.mark.integration
 def test_time_passes_more_slowly_on_a_busy_machine():
     with ExitStack() as stack:
         forks = [stack.enter_context(Fork(spin_on_the_first_cpu)) for _ in range(COMPETITORS)]

@@ -9,6 +9,8 @@ from fencepost.gate.runner import Check, Status
 from fencepost.gate.runner.loading import loaded_target
 from tests.check_files import run_check, write_check_file
 
+pytestmark = pytest.mark.integration
+
 OPEN = """
 import pathlib, sqlite3, time
 

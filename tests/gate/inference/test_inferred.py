@@ -6,6 +6,8 @@ from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
 from tests.check_files import run_check, run_checks, write_check_file
 
+pytestmark = pytest.mark.integration
+
 OPEN = """
 import sqlite3, time
 

@@ -6,6 +6,8 @@ from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Status
 from tests.check_files import run_check, run_checks, write_check_file
 
+pytestmark = pytest.mark.integration
+
 INVOICES = """
 import sqlite3
 

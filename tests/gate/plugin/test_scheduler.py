@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -43,6 +44,7 @@ def test_each_check_runs_once_with_failures_first_and_otherwise_in_the_order_of_
         assert [name for name in order if name.startswith(file)] == expected
 
 
+@pytest.mark.integration
 def test_a_bug_in_the_last_file_does_not_wait_for_the_first_file(tmp_path):
     (tmp_path / "a_right.py").write_text(INBOX.read_text())
     (tmp_path / "b_wrong.py").write_text(BROKEN_INBOX_SOURCE)

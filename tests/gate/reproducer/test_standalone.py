@@ -31,6 +31,7 @@ def test_each_public_tool_can_be_pasted(name):
     assert callable(namespace[name])
 
 
+@pytest.mark.integration
 def test_a_pasted_tool_sees_connections_of_a_class_that_the_program_defines(output_of):
     lines = [
         "from fencepost import before_statement",

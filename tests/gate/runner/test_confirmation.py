@@ -19,6 +19,8 @@ from fencepost.storage.resources import Resources
 from tests.check_files import COUNTERS, RACY, run_check, run_checks, write_check_file
 from tests.cli.helpers import COMMAND, ROOT
 
+pytestmark = pytest.mark.integration
+
 INTERLEAVE = Check("interleave", "short", seed=1)
 REPLAY = Check("replay", "1-of-1", patience_s=1)
 

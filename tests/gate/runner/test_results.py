@@ -10,6 +10,8 @@ from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import COUNTERS, RACY, write_check_file
 from tests.cli.helpers import INBOX, gate, result_file, written
 
+pytestmark = pytest.mark.integration
+
 BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 """The check file shares its process with the runner, so it can break a function of Fencepost."""
 

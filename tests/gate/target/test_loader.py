@@ -11,6 +11,8 @@ from tests.check_files import COUNTERS, RACY, run_check, write_check_file
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, PLAIN_COMMAND, fencepost, gate, run, written
 
+pytestmark = pytest.mark.integration
+
 LIBRARY = """
 def logged(function):
     return lambda *arguments, **options: function(*arguments, **options)

@@ -7,6 +7,8 @@ from fencepost.gate.runner import Runner
 from tests.check_files import RACY, write_check_file
 from tests.cli.helpers import gate, written
 
+pytestmark = pytest.mark.integration
+
 IGNORED_NAMES = """\
 POWERCUT = 'durable'
 PROMISE = 'exactly once'

@@ -8,6 +8,8 @@ from tests.gate.techniques.inboxes import INBOX, open_that_executes
 from tests.gate.techniques.support import assert_passed, assert_technique_passes, check_source, difference, first_result
 from tests.gate.techniques.transfers import TRANSFER
 
+pytestmark = pytest.mark.integration
+
 IGNORES_A_LOCK_AT_ITS_SECOND_WRITE = """
 import contextlib
 

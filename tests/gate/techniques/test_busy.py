@@ -139,6 +139,7 @@ def test_with_a_model_the_finding_names_its_method(tmp_path):
     assert "method excused()" in notes(first_failure(write_check_file(tmp_path, LIMITER + MODEL), "blocked"))
 
 
+@pytest.mark.integration
 def test_with_a_model_the_declaration_is_refused(tmp_path):
     with pytest.raises(ConfigError, match="busy cannot be used with a MODEL"):
         Runner(write_check_file(tmp_path, declared(LIMITER, "allow", "@busy(False)") + MODEL))

@@ -7,6 +7,8 @@ from fencepost.gate.techniques.cancellation import SWALLOWED
 from tests.gate.techniques.support import assert_passed, check_source, run_reproducer
 from tests.gate.techniques.transfers import ACCOUNTS, READ_THEN_WRITE, ROLLBACK, TRANSFER, move
 
+pytestmark = pytest.mark.integration
+
 CANCEL = Check("cancel", "short", seed=1)
 
 START_ENDLESS_TASK = "con.task = asyncio.ensure_future(asyncio.Event().wait())"

@@ -253,6 +253,7 @@ def test_a_hidden_row_is_traced_to_the_line_that_reads_the_clock(tmp_path):
     assert "actual:   ('a', " in run_reproducer(tmp_path, result).stdout
 
 
+@pytest.mark.integration
 def test_code_that_reads_no_clock_passes_without_a_clock_change(tmp_path):
     with Runner(write_check_file(tmp_path, INBOX)) as runner:
         result = runner.run(check(STEP_BACK))

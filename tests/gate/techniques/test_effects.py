@@ -119,6 +119,7 @@ def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
         assert_passed(result)
 
 
+@pytest.mark.integration
 def test_a_compensation_that_would_really_run_is_refused(tmp_path):
     path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [fencepost.compensated(_send, by=_undo)]")
     with pytest.raises(ConfigError, match="_undo compensates an effect, but would really run"):
@@ -151,6 +152,7 @@ async def join(con, name="ann"):
     assert_found(check_source(tmp_path, members + source, Check("cancel", "join")), Kind.ORPHANED_EFFECT)
 
 
+@pytest.mark.integration
 def test_threads_switch_at_an_effect(tmp_path):
     source = """
 THREADS = True
@@ -191,12 +193,14 @@ def test_with_effects_a_call_races_with_itself_although_the_two_commute(has_effe
     assert (((call,),) in [race.rivals for race in pairs]) is has_effects
 
 
+@pytest.mark.integration
 def test_an_effect_in_open_is_left_unchecked_with_a_warning(tmp_path, capfd):
     source = MEMBERS.replace("    return con", "    _send('hello')\n    return con") + IN_TRANSACTION
     assert_passed(check_source(tmp_path, source, Check("kill", "join")))
     assert "the calls of _send() are not checked" in capfd.readouterr().err
 
 
+@pytest.mark.integration
 def test_another_operation_may_call_the_compensation(tmp_path):
     source = """
 def leave(con, name="ann"):

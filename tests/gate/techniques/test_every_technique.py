@@ -15,6 +15,8 @@ from tests.gate.techniques.inboxes import (
 )
 from tests.gate.techniques.support import run_technique
 
+pytestmark = pytest.mark.integration
+
 ALWAYS_NEW = """
 def take(con, name, quantity):
     con.execute("INSERT OR IGNORE INTO inbox VALUES (?, ?)", (name, quantity))

@@ -19,6 +19,8 @@ from tests.gate.techniques.locked_counters import (
 )
 from tests.gate.techniques.support import assert_passed, check_source, difference, run_program
 
+pytestmark = pytest.mark.integration
+
 LIBRARY = """
 import os
 from pathlib import Path

@@ -20,6 +20,8 @@ from tests.gate.techniques.support import (
 )
 from tests.gate.techniques.transfers import READ_THEN_WRITE, TRANSFER, move
 
+pytestmark = pytest.mark.integration
+
 SHORT = Check("interleave", "short", seed=1)
 
 TAKE_UNDER_A_HOMEMADE_LOCK = """

@@ -16,6 +16,8 @@ from tests.gate.techniques.support import (
     run_reproducer,
 )
 
+pytestmark = pytest.mark.integration
+
 TAKE = Check("interrupt", "take")
 
 LOCKS_BEFORE_ITS_TRY = """

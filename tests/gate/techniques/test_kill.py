@@ -113,6 +113,7 @@ def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path
     assert f"killed by SIGKILL at the fault hook {hook}" in [entry.text for entry in result.finding.diagnostic.timeline]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("statement", "status", "message"),
     [("os._exit(0)", Status.FAILED, "take() exits the process"), ("typo", Status.ERROR, "NameError")],
@@ -124,11 +125,13 @@ def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, 
     assert message in result.message
 
 
+@pytest.mark.integration
 def test_opening_a_file_is_a_failpoint(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + KEEPS_ITS_TOTAL_IN_A_FILE), "kill")
     assert difference(result).startswith("afterwards, the state is State(taken=(('a', 1),), total=0); expected")
 
 
+@pytest.mark.integration
 def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path):
     result = check_source(tmp_path, TRANSFER + MOVE_IN_TWO_COMMITS, Check("kill", "short", seed=1))
     assert result.status is Status.FAILED
@@ -138,6 +141,7 @@ def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path
     assert not process.stderr
 
 
+@pytest.mark.smoke
 def test_the_temporary_file_of_a_killed_process_is_gone_in_the_next_trial(tmp_path):
     assert_passed(check_source(tmp_path, MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY, Check("kill", "take")))
 

@@ -16,6 +16,8 @@ from tests.gate.techniques.support import (
     write_worker_solution,
 )
 
+pytestmark = pytest.mark.integration
+
 LOSES_WRITES_AFTER_A_READ = """
 import sqlite3
 from fencepost import Call, Model

@@ -88,6 +88,7 @@ def test_the_lock_of_a_killed_process_is_waited_out(tmp_path, source):
     assert_passed(check_source(tmp_path, COUNTER + source, Check("kill", "add", effort=0.1)))
 
 
+@pytest.mark.integration
 def test_the_lock_of_a_paused_call_is_not_broken(tmp_path):
     with Runner(write_check_file(tmp_path, COUNTER + IMPATIENT)) as runner:
         assert_passed(runner.run(Check("interleave", "add", effort=0.05)))

@@ -11,6 +11,8 @@ from tests.cli.helpers import INBOX
 from tests.gate.techniques.counters import counter
 from tests.gate.techniques.support import assert_passed, check_source, replace_once, run_reproducer
 
+pytestmark = pytest.mark.integration
+
 NO_LOCK = "contextlib.nullcontext()"
 THREADS = "THREADS = True\n"
 

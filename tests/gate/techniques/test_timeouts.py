@@ -6,6 +6,8 @@ from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Status
 from tests.gate.techniques.support import assert_passed, check_source, replace_once
 
+pytestmark = pytest.mark.integration
+
 TIMEOUTS = Check("blocked", "timeouts", seed=1)
 COUNTER = """
 import sqlite3

@@ -73,6 +73,7 @@ def test_a_call_may_wait_for_a_lock(technique, take, tmp_path):
     assert_technique_passes(write_check_file(tmp_path, INBOX + take), technique, effort=0.3)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("technique", ["interleave", "blocked"])
 def test_a_coroutine_may_retry_until_it_has_the_lock(technique, tmp_path):
     assert_passed(check_source(tmp_path, TRANSFER + MOVE_WITH_RETRIES, Check(technique, "short", seed=1)))

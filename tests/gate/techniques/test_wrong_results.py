@@ -28,6 +28,7 @@ def observe(path): return open(path).execute("PRAGMA user_version").fetchall()[0
 NEEDS_STRACE = pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("check", [Check("kill", "off"), pytest.param(Check("power_cut", "1"), marks=NEEDS_STRACE)])
 def test_a_wrong_result_on_the_way_to_a_fault_fails_the_check(check, tmp_path):
     result = check_source(tmp_path, SWITCH, check)

@@ -13,6 +13,8 @@ from tests.gate.workers.check_files import (
     runner_for,
 )
 
+pytestmark = pytest.mark.integration
+
 LATE_ASYNCPG_WORKER = """
 from fencepost import did
 

@@ -5,6 +5,8 @@ import pytest
 from fencepost.base.errors import ConfigError
 from tests.gate.workers.check_files import MARKING_WORKER, PEEKING_WORKER, SQLITE_QUEUE, runner_for
 
+pytestmark = pytest.mark.integration
+
 VALID_FILE = SQLITE_QUEUE + MARKING_WORKER
 MISTAKES = {
     "mine.py: put() is not defined": MARKING_WORKER,

@@ -7,6 +7,8 @@ from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Status
 from tests.gate.workers.check_files import runner_for
 
+pytestmark = pytest.mark.integration
+
 LEASED_QUEUE = """
 import asyncio, multiprocessing, signal, sqlite3, threading, time
 from fencepost import did

@@ -143,6 +143,7 @@ def test_no_time_is_skipped_during_other_waits(wait, time_a_wait):
     assert timing.skipped_s == 0
 
 
+@pytest.mark.integration
 def test_no_time_is_skipped_while_the_server_is_busy(time_a_wait):
     busy_server = os.getpid()  # this process is running whenever it reads its own state
     assert time_a_wait("connect(REDIS).recv(1)", 0.3, [busy_server]).skipped_s == 0

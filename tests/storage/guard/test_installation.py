@@ -132,6 +132,7 @@ def test_the_policy_comes_from_the_argument_and_is_passed_to_new_processes(monke
             assert Policy.from_environment() == policy
 
 
+@pytest.mark.integration
 def test_a_permanent_installation_outlasts_garbage_collection_and_atexit_handlers():
     program = """
 import atexit, gc, socket

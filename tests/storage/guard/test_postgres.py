@@ -15,7 +15,7 @@ from tests.cli.helpers import COMMAND, environment, fencepost
 from tests.storage.guard import support
 from tests.storage.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 
-pytestmark = pytest.mark.essential
+pytestmark = [pytest.mark.integration, pytest.mark.essential]
 
 PASSWORD = "s3cr%t"  # noqa: S105 - of a server that the tests start
 JOBS = """

@@ -17,7 +17,7 @@ from tests.storage.guard.support import (
     listener,
 )
 
-pytestmark = pytest.mark.essential
+pytestmark = [pytest.mark.integration, pytest.mark.essential]
 
 SHOP = """
 import socket, sqlite3

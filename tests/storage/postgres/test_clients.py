@@ -9,6 +9,8 @@ from fencepost.gate.runner import Check, Runner, Status
 from fencepost.gate.settings import RunSettings
 from tests.storage.postgres.clients import CHECK_FILES
 
+pytestmark = pytest.mark.integration
+
 # A second fault for each client, besides the kill, with the operation that it breaks.
 OTHER_FAULTS = {
     "psycopg": ("server", "add_again", Kind.DUPLICATE_WRITE),

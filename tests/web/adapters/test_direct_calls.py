@@ -22,6 +22,7 @@ def errors_by_place(outcome):
     return {each["location"]["function"]: each for each in outcome.report["findings"] if each["harmful"]}
 
 
+@pytest.mark.integration
 def test_only_the_outermost_functions_under_test_are_examined(project):
     outcome = project("django_direct").run()
     assert "10 passed" in outcome.output

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 
 def test_migrations_async_views_isolation_levels_and_several_databases(project):
     outcome = project("django_migrations").run(

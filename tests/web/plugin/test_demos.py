@@ -1,5 +1,9 @@
 """Ordinary projects, whose tests know nothing of Fencepost. Each incorrect endpoint has correct counterparts."""
 
+import pytest
+
+pytestmark = pytest.mark.integration
+
 WELCOME = 'send_mail("Welcome", "", None, [customer.email])'
 SHOP_FIXES = [
     ("shop/views.py", "objects.get()\n    product.stock", "objects.select_for_update().get()\n    product.stock"),

@@ -70,6 +70,7 @@ def test_a_race_goes_from_red_to_green_within_all_that_the_runner_sets_up(desk):
     assert "test_pay" not in accepted.read_text()
 
 
+@pytest.mark.integration
 def test_the_tests_keep_their_outcomes(desk):
     outcome = manage(desk, f"outcomes no_such_module {RUNNER} --no-fencepost", PYTEST_ADDOPTS="--no-such-option")
     assert "FAILED (failures=1, errors=2, skipped=1, expected failures=1)" in outcome.output
@@ -98,6 +99,7 @@ def test_exit_statuses(desk, runner, arguments, status, text):
     assert outcome.exit_status == status
 
 
+@pytest.mark.integration
 def test_a_regression_test_fails_if_django_cannot_run_its_original(desk):
     test = "@pytest.mark.fencepost_replay({!r})\ndef test_{}(fencepost_replay): pass\n"
     tests = test.format("desk/tests.py::Payments::test_old", "a") + test.format("desk/views.py::visit", "b")

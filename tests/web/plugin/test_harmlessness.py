@@ -22,6 +22,7 @@ from tests.waiting import eventually
 from tests.web.replays import in_replay
 
 
+@pytest.mark.integration
 def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     outcome = project("django_hazards").run("test_visits.py")
     assert "9 passed" in outcome.output
@@ -59,6 +60,7 @@ def databases():
         return {name for (name,) in client.query("SELECT datname::text FROM pg_database")}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("victim", "number"),
     [

@@ -81,6 +81,7 @@ def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path
     assert state.results.pairs.unstaged == {("POST /a", "POST /b"): "they do not use the same rows"}
 
 
+@pytest.mark.integration
 def test_replays_that_do_less_than_their_tests(project):
     outcome = project("django_hazards").run("test_stock.py")
     assert "3 passed" in outcome.output

@@ -1,5 +1,7 @@
 """No file and no output of a run has a token, a key or a password."""
 
+import pytest
+
 from tests.web.conftest import Project
 
 SECRETS = {
@@ -46,6 +48,7 @@ def test_request(url):
 """
 
 
+@pytest.mark.integration
 def test_no_report_has_a_secret(tmp_path, monkeypatch):
     for variable, name in {"ID": "token", "OLD": "password", "NEW": "new password"}.items():
         monkeypatch.setenv(variable, SECRETS[name])

@@ -262,6 +262,7 @@ def test_git_lists_edited_deleted_and_untracked_files_but_no_ignored_ones(tmp_pa
         working_tree("--output=x", tmp_path)
 
 
+@pytest.mark.integration
 def test_only_the_requests_of_an_edited_view_are_examined(project):
     shop = project("django_shop")
     (shop.directory / ".gitignore").write_text("__pycache__\n")

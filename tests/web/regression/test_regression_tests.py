@@ -27,6 +27,7 @@ def outcomes(path):
     return {case.get("name"): "".join(f"{child.tag}: {child.get('message')}" for child in case) for case in cases}
 
 
+@pytest.mark.integration
 def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     kiosk = project("django_kiosk")
     kiosk.run_plain("checks/races", "--strict-markers", "--junitxml=outcomes.xml")

@@ -102,6 +102,7 @@ WRITES = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
 def test_a_write_is_stopped_and_names_its_file_and_line(sandboxed, precious, scratch, monkeypatch, write):
     this_file = relative_path(__file__)
@@ -110,6 +111,7 @@ def test_a_write_is_stopped_and_names_its_file_and_line(sandboxed, precious, scr
     assert f"the file {precious} ({this_file}:" in obstacle
 
 
+@pytest.mark.integration
 def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
     def work():
         directory = Path(tempfile.mkdtemp())
@@ -127,6 +129,7 @@ def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
     assert (outcome.obstacle, outcome.value) == ("", 4)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("mode", ["ab", "r+b"])
 def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     with precious.open(mode, buffering=0) as file:
@@ -135,6 +138,7 @@ def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     assert obstacle == f"writes the file {precious}, which was already open"
 
 
+@pytest.mark.integration
 def test_output_and_logs_are_discarded(sandboxed, precious, tmp_path, capfd):
     log = tmp_path / "application.log"
 
@@ -154,12 +158,14 @@ def test_output_and_logs_are_discarded(sandboxed, precious, tmp_path, capfd):
     assert capfd.readouterr() == ("", "")
 
 
+@pytest.mark.integration
 def test_python_need_not_have_memfd_create(sandboxed, precious, monkeypatch):
     monkeypatch.delattr("posix.memfd_create", raising=False)
     with precious.open("ab", buffering=0) as file:
         assert sandboxed(lambda: file.write(b"x")).obstacle.startswith("writes the file")
 
 
+@pytest.mark.integration
 def test_an_upload_can_be_read_after_the_test_has_read_it(sandboxed):
     with tempfile.TemporaryFile(buffering=0) as upload:
         upload.write(b"header, body")
@@ -171,6 +177,7 @@ def test_an_upload_can_be_read_after_the_test_has_read_it(sandboxed):
         assert os.pread(upload.fileno(), 99, 0) == b"header, body"
 
 
+@pytest.mark.integration
 def test_a_write_to_a_mapped_file_is_stopped(sandboxed, precious):
     with precious.open("r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
         assert sandboxed(lambda: memory[:3]).value == b"pre"
@@ -179,6 +186,7 @@ def test_a_write_to_a_mapped_file_is_stopped(sandboxed, precious):
     assert str(precious) in obstacle
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("journal", ["delete", "wal"])
 def test_an_open_sqlite_connection_is_not_used(sandboxed, tmp_path, journal):
     with contextlib.closing(sqlite3.connect(tmp_path / "db", isolation_level=None)) as connection:
@@ -204,6 +212,7 @@ def connect_in_c(address):
     return LIBC.connect(LIBC.socket(socket.AF_INET, socket.SOCK_STREAM, 0), packed, len(packed))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("connect", "reason"),
     [
@@ -220,6 +229,7 @@ def test_a_connection_is_stopped(sandboxed, listener, connect, reason):
     assert is_untouched(listener)
 
 
+@pytest.mark.integration
 def test_a_datagram_is_stopped(sandboxed):
     with socket.socket(type=socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 0))
@@ -229,11 +239,13 @@ def test_a_datagram_is_stopped(sandboxed):
         assert is_untouched(server)
 
 
+@pytest.mark.integration
 def test_another_database_behind_the_proxy_is_refused(sandboxed, tmp_path):
     outcome = sandboxed(lambda: psycopg2.connect(host=str(tmp_path), port=1, dbname="shop"))
     assert outcome.obstacle.startswith("connects to the database shop, which is not Fencepost's copy")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("use", [lambda client: client.sendall(b"x"), lambda client: client.recv(1)], ids="wr")
 def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
     host, port = listener.getsockname()
@@ -243,6 +255,7 @@ def test_the_use_of_an_open_connection_is_noticed(sandboxed, listener, use):
         assert is_untouched(server)
 
 
+@pytest.mark.integration
 def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
     reading, writing = os.pipe()
     with open(reading, "rb", buffering=0) as reader, open(writing, "wb", buffering=0) as writer:
@@ -252,6 +265,7 @@ def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
         assert reader.read(99) == b"of the test"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("start", "reason"),
     [
@@ -266,6 +280,7 @@ def test_a_new_process_is_stopped(sandboxed, precious, start, reason):
     assert sandboxed(lambda: start(precious)).obstacle.startswith(reason)
 
 
+@pytest.mark.integration
 def test_a_signal_is_stopped(sandboxed):
     with subprocess.Popen([sys.executable, "-Sc", "input()"], stdin=subprocess.PIPE) as process:
         assert sandboxed(lambda: os.kill(process.pid, 9)).obstacle.startswith("sends a signal to another process")
@@ -273,6 +288,7 @@ def test_a_signal_is_stopped(sandboxed):
     assert process.returncode == 0
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not kernel.landlock_version(), reason="the kernel has no Landlock")
 def test_the_kernel_refuses_a_write_of_c_code(sandboxed, precious):
     def write():
@@ -281,6 +297,7 @@ def test_the_kernel_refuses_a_write_of_c_code(sandboxed, precious):
     assert sandboxed(write).value == (-1, -1)
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not kernel.landlock_version(), reason="the kernel has no Landlock")
 def test_the_kernel_refuses_a_program_of_c_code(sandboxed):
     assert os.waitstatus_to_exitcode(sandboxed(lambda: LIBC.system(b"exit 0")).value) == 127

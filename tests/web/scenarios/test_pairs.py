@@ -43,6 +43,7 @@ def check_findings(outcome):
     assert "pairs:    5 raced, 1 could not be staged" in outcome.summary
 
 
+@pytest.mark.integration
 def test_requests_of_different_tests_race_on_the_same_rows(project):
     outcome = project("django_pairs").run()
     check_findings(outcome)

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 DJANGO_INVARIANTS = """
 import fencepost
 

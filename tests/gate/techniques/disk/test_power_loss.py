@@ -9,7 +9,7 @@ from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Runner, Status
 from tests.gate.techniques.disk.support import needs_strace
 
-pytestmark = needs_strace
+pytestmark = [pytest.mark.integration, needs_strace]
 
 FILES = """
 import os

@@ -8,6 +8,8 @@ from fencepost.findings.kinds import Trigger
 from fencepost.gate.runner import Check, Runner, Status
 from tests.gate.techniques.disk.support import needs_strace
 
+pytestmark = pytest.mark.integration
+
 # A check file that ends in the middle of ``write``. Each of the constants below is a way to continue it.
 CHECK_FILE = '''
 import mmap

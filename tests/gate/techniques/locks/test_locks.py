@@ -8,6 +8,8 @@ from fencepost.gate.runner import Check, Status
 from tests.check_files import run_check, run_checks, write_check_file
 from tests.gate.techniques.locks import systems
 
+pytestmark = pytest.mark.integration
+
 
 def check(name):
     technique, part = name.split(maxsplit=1)

@@ -17,6 +17,8 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 import fencepost
 
+pytestmark = pytest.mark.integration
+
 FOR_UPDATE = " FOR UPDATE"
 
 
