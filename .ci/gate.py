@@ -27,6 +27,7 @@ from fencepost.storage.registry import FILES
 from stateful_tests import __main__ as harness
 
 ENGINE = (sys.executable, "-P", "-m", "fencepost", "gate")
+README_TOX = ".venv/bin/tox"  # the README does not activate that environment
 PYTEST_SELECTION = re.compile(r"--co$|--collect-?only|--deselect|-m|[^-].*\.py(::|$)")
 """An argument that the engine passes on to pytest, and that selects checks."""
 ENGINE_HEADLINE = re.compile(r"error(\[.*?\])?: ")
@@ -39,7 +40,8 @@ def main(all_words: list[str]) -> int:
     _, arguments, config = parse_command_line(["gate", *words])
     options = GateOptions.from_arguments(arguments, config)
     if os.environ.get("TOX_ENV_NAME") == "gate" and checks_other_files(options):
-        command = shlex.join(["tox", "run", "-e", "gate-full", "--", *all_words])
+        tox = README_TOX if Path(README_TOX).exists() else "tox"
+        command = shlex.join([tox, "run", "-e", "gate-full", "--", *all_words])
         print(one_line(f"note: if a database driver or a framework is missing, run: {command}"), flush=True)
     targets = [] if selects_checks(options) else harness_targets(options)
     if not targets:
