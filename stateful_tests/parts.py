@@ -102,7 +102,9 @@ class Harness:
             options.append(f"--results={self.results}")
         plugin = _Plugin(self.listener, options)
         # With at least one xdist worker, the code under test cannot end or change this process.
-        limits = [f"-n{max(1, jobs)}", f"--maxfail={int(self.exit_first)}"]
+        limits = [f"-n{max(1, jobs)}"]
+        if self.exit_first:  # a worker finishes all the tests that it has been given, so give it few at a time
+            limits += ["-x", "--dist=load", "--maxschedchunk=1"]
         status = pytest.main([directory, *arguments, *options, *PYTEST_OPTIONS, *limits], [plugin])
         if plugin.was_interrupted:
             raise KeyboardInterrupt
