@@ -20,6 +20,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, printable
 from fencepost.cli.options import GateOptions
 from fencepost.cli.parser import parse_command_line
+from fencepost.gate.report import verdict_json
 from fencepost.gate.report.files import create_results_directory
 from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.target.source import Source
@@ -54,7 +55,12 @@ def main(all_words: list[str]) -> int:
     if harness.main(harness_arguments(options, targets, seed), printable) == harness.EXIT_PASSED:
         become_engine(words)
 
-    status = Verdict.INVALID.exit_status if options.exit_first else run_engine_briefly(words, options)
+    if options.exit_first:
+        # The engine would have replaced this file. Left in place, it could say "valid" about an earlier run.
+        Path(options.results, verdict_json.FILE_NAME).unlink(missing_ok=True)
+        status = Verdict.INVALID.exit_status
+    else:
+        status = run_engine_briefly(words, options)
     # If the engine cannot judge a file, the status says so, as it would without the harness.
     verdict = Verdict.INVALID if status in (Verdict.VALID.exit_status, Verdict.INVALID.exit_status) else Verdict.UNKNOWN
     print(f"verdict: {verdict.value}")

@@ -100,9 +100,9 @@ def _durations(history: History, allowed: range) -> list[int]:
 def _tickets(history: History) -> list[worker.Lease]:
     """Return the tickets of the current leases, older ones, and forgeries that differ from a ticket in one field."""
     current = _current_tickets(history.state)
-    old = [ticket for ticket in history.tickets if ticket not in current][:4]
+    old = [ticket for ticket in history.tickets if ticket not in current][:4]  # the latest are the most alike
     forged = [forgery for ticket in (current or old)[:1] for forgery in _forgeries(ticket)]
-    return current * 16 + old + forged
+    return current * 16 + old + forged  # so that about half of the random calls have a current ticket
 
 
 def _current_tickets(state: worker.State) -> list[worker.Lease]:
@@ -127,6 +127,7 @@ def _ids_to_enqueue(history: History) -> list[str]:
 
 
 def _ids_to_redrive(history: History) -> list[str]:
+    """Return mostly the ids of dead jobs, but also those of the other jobs, and one that no job has."""
     return [job.id for job in history.jobs("dead")] * 4 + [job.id for job in history.state.jobs] + ["id"]
 
 

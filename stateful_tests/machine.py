@@ -22,8 +22,8 @@ from stateful_tests.support import SETTINGS
 
 MACHINE_SETTINGS = settings(
     SETTINGS,
-    max_examples=50,
-    stateful_step_count=15,
+    max_examples=50,  # with these, ten or more sequences usually reach even the rarest situation
+    stateful_step_count=15,  # the steered opening counts as one step
     phases=set(SETTINGS.phases) - {Phase.shrink},  # shrinking.py does that
     suppress_health_check=list(HealthCheck),  # as by default for a state machine, whose examples are large
 )
@@ -76,7 +76,10 @@ class Machine(RuleBasedStateMachine):
     # Rules
 
     def __init_subclass__(cls) -> None:
+        """Add a rule for each operation. Hypothesis finds the rules among the attributes of the class."""
         for operation in cls.target.operations:
+            if hasattr(Machine, operation.name):
+                raise TypeError(f"the rule for the operation {operation.name} would replace Machine.{operation.name}")
             setattr(cls, operation.name, _rule_for(operation))
 
     @initialize(data=st.data())

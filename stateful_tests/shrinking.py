@@ -83,7 +83,7 @@ class _Sequence:
         self.recipes = list(map(_Recipe.of, self.calls, self.histories))
 
     def candidates(self) -> Iterator[list[Call]]:
-        """Yield first those that gain the most."""
+        """Yield simpler sequences: first with calls removed, then with plainer arguments, then with calls merged."""
         yield from self._removals()
         for index, recipe in enumerate(self.recipes):
             for simpler in recipe.simplifications():
@@ -94,7 +94,7 @@ class _Sequence:
         states = [history.state for history in self.histories]
         writes = [call for index, call in enumerate(self.calls[:-1]) if states[index] != states[index + 1]]
         yield [*writes, *self.calls[-1:]]
-        for start, size in self._runs(16, 8, 4, 3, 2, 1):
+        for start, size in self._runs(16, 8, 4, 3, 2, 1):  # long runs first, as in delta debugging
             yield [*self.calls[:start], *self.calls[start + size :]]
             yield self._with_replaced(start, size)
 
@@ -102,11 +102,10 @@ class _Sequence:
         """Let one call stand in for several. Two leases and a claim after them, say, may only make the job dead."""
         for start, size in self._runs(4, 3, 2, 1):
             history = self.histories[start]
+            wanted = _outline(self.histories[start + size])
             for call in nearby_calls(self.target, history):
                 is_simpler = not call.killed_at and (size > 1 or _rank(call) < _rank(self.calls[start]))
-                if is_simpler and _outline(self.target.advance(history, call)) == _outline(
-                    self.histories[start + size]
-                ):
+                if is_simpler and _outline(self.target.advance(history, call)) == wanted:
                     yield self._with_replaced(start, size, _Recipe.of(call, history))
 
     def _runs(self, *sizes: int) -> list[tuple[int, int]]:
@@ -124,6 +123,7 @@ class _Sequence:
 
 
 def _rank(call: Call) -> int:
+    """Return the position of the call's operation in the tables. An earlier one counts as simpler."""
     return [*OPERATIONS, REOPEN.operation].index(call.operation)
 
 

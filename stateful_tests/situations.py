@@ -258,6 +258,8 @@ def _conditions(operation: str) -> Situations:
 @cache
 def all_situations(target: type[Target]) -> list[str]:
     """Return the names of the situations of a program. A kill at each hook is one, too."""
+    if unknown := SITUATIONS.keys() - OPERATIONS.keys():  # nothing would ever check those situations
+        raise LookupError(f"SITUATIONS has {', '.join(sorted(unknown))}, but model/operations.py has no such operation")
     names = []
     for operation in target.operations:
         kills = [f"SIGKILL at {hook}" for hook in operation.hooks]

@@ -154,7 +154,11 @@ def test_a_new_seed_reaches_every_part_and_a_failed_experiment_can_be_repeated()
 def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
     replace_engine()
     edit("worker.py", *EARLY_AUDIT)
+    earlier_verdict = Path("fencepost-results/verdict.json")
+    earlier_verdict.parent.mkdir()
+    earlier_verdict.write_text('{"verdict": "valid"}')
     red = gate("-x", "--worker", "worker.py")
+    assert not earlier_verdict.exists()
     assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
     assert 'note="why")  # SIGKILL at after-audit\n' in red.stdout
     assert not re.search(r"^(chaos|properties|engine|also failed)", red.stdout, re.MULTILINE)
@@ -209,6 +213,25 @@ def test_an_operation_that_can_never_succeed_fails_with_a_message():
     process = harness("-x", "--worker", "worker.py")
     assert process.returncode == 1
     assert "error: no sequence has reached heartbeat: a change; " in process.stdout
+
+
+@pytest.mark.parametrize(
+    ("file", "addition", "message"),
+    [
+        ("stateful_tests/situations.py", 'SITUATIONS["clam"] = {}', "SITUATIONS has clam, but"),
+        (
+            "model/operations.py",
+            "def kill(state): ...\nRECEIVER += (Operation(kill, []),)",
+            "would replace Machine.kill",
+        ),
+    ],
+    ids=["unknown operation", "name of a rule"],
+)
+def test_a_declaration_that_would_be_lost_is_an_error(file, addition, message):
+    Path(file).write_text(f"{Path(file).read_text()}\n{addition}\n")
+    process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py")
+    assert process.returncode != 0
+    assert message in process.stdout
 
 
 @pytest.mark.slow

@@ -92,6 +92,7 @@ class Queue(Model):
 
     @property
     def hooks(self) -> dict[str, dict[str, bool]]:
+        # The harness may declare further operations, which the engine does not call.
         return {name: dict(OPERATIONS[name].hooks) for name in ("claim", "finish", "redrive")}
 
     @property
