@@ -34,6 +34,8 @@ class Race:
 
     scenario: Scenario
     rivals: tuple[Calls, ...]
+    is_pause: bool = False
+    """Whether the only rival is a wait that stands for a short pause of the call; see ``pauses``."""
 
     @property
     def actors(self) -> tuple[Calls, ...]:
@@ -47,11 +49,16 @@ class Race:
     def lets_time_pass(self) -> bool:
         return any(call.function == WAIT for calls in self.rivals for call in calls)
 
+    @property
+    def wait(self) -> Call:
+        """The wait of a race that lets time pass."""
+        return self.rivals[0][0]
+
     def is_fair(self, model: Model) -> bool:
         """Return whether the model defines the outcomes of this race, so that any other outcome is a bug."""
         if not allowed_in_any_order(model.large, self.scenario.before, self.actors):
             return False
-        return not self.lets_time_pass or _loses_by_waiting(model, self.scenario, self.rivals[0])
+        return self.is_pause or not self.lets_time_pass or _loses_by_waiting(model, self.scenario, self.rivals[0])
 
     def sequential_orders(self) -> Iterator[Calls]:
         """Yield each order of all calls in which those of each actor keep theirs."""
@@ -164,6 +171,12 @@ class Races:
                     races.append(race)
         races.sort(key=lambda race: -len(race.rivals[0]))  # a longer one has the schedules of its beginning, too
         return [race for race in races if self._is_possible(race)][:MAX_EXPIRIES]
+
+    def pauses(self) -> list[Race]:
+        """Return races in which something expires in the middle of the call, and no other client is active."""
+        waits = allowed_calls(self._model, self.scenario.before).get(WAIT, ())
+        races = [Race(self.scenario, ((wait,),), is_pause=True) for wait in waits]
+        return [race for race in races if self._is_possible(race)]
 
     def triples(self) -> list[Race]:
         """Return races of three writers, starting with three calls of the scenario's operation."""
@@ -279,8 +292,8 @@ def _with_own_tickets(calls: Sequence[Call], actor: int) -> Calls:
 def _loses_by_waiting(model: Model, scenario: Scenario, rivals: Calls) -> bool:
     """Return whether the call is refused after these rivals, but only because their first one lets time pass.
 
-    Only then is it a bug if the call acts on the old time. A call that merely starts a lease with the old time gets a
-    shorter lease. No sequential order explains that, but no code can prevent it.
+    Only then is any use of the old time a bug. A call that merely starts a lease with the old time gets a shorter
+    lease. No sequential order explains that, but no code can prevent it.
     """
     late = _last_transition(model, scenario.before, [*rivals, scenario.call])
     if late is None or late.writes:

@@ -11,7 +11,8 @@ The races are chosen in this order:
 
 1. The *essential pairs*: each outcome of the call with each operation, each behavior with all rivals that conflict
    with it, and each scenario with its most promising rival. Further pairs follow, within a budget.
-2. A lease that expires while its holder is paused, and that another actor takes over.
+2. A lease that expires while its holder is paused, and that another actor takes over. Then, in each scenario, whatever
+   expires between two requests of the call (see ``pauses``).
 3. An actor with two or three calls, which can change a row and change it back.
 4. The same races with more preemptions, and lastly three actors.
 
@@ -155,6 +156,8 @@ class _Stages:
     def _explore_expiries(self, explorer: Explorer) -> None:
         races = round_robin(races.expiries() for races in self._prepared)
         _explore_until(explorer, self._end_of_stage(explorer, SCHEDULES_OF_SEQUENCES), races, self._one_preemption)
+        for race in round_robin(races.pauses() for races in self._prepared):  # so few schedules need no budget
+            explorer.explore(race, self._one_preemption)
 
     def _explore_sequences(self, explorer: Explorer) -> None:
         """An atomic call just falls between two calls of a sequence, which is like a pair in another scenario."""

@@ -12,14 +12,15 @@ from fencepost.gate.reproducer.faults import Scheduled
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.stats import Stat
 from fencepost.gate.techniques.interleave.actors import ActorLog, Actors
+from fencepost.gate.techniques.interleave.pauses import Pause, is_due_to_an_expiry, is_same_failure
 from fencepost.gate.techniques.interleave.races import Race
 from fencepost.gate.violations.problems import Deadlock, ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
-from fencepost.model.base import Call
+from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.schedules.executions import Execution, HiddenWait
-from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.strategies import Chooser, replay
 
 SCHEDULES = Stat("interleavings", plural="schedules")
 RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="concurrent call")
@@ -65,22 +66,49 @@ class Trials:
 
     def run(self, choose: Chooser) -> Execution:
         """Run and check one execution. Raise ``ScheduleFailed``, ``ThreadsDiffer`` or ``Inconclusive``."""
-        actors = Actors(self.session, self.race)
+        try:
+            return self._run(choose)
+        except ScheduleFailed as failure:
+            if self._needs_a_long_pause(failure) or self.pass_over(failure.violation):
+                return failure.execution
+            raise
+
+    def _run(self, choose: Chooser, pause: Pause | None = None) -> Execution:
+        """Run and check one execution. With ``pause``, only that part of the race's wait passes within the call."""
         reuse = self.session.reuse
         with reuse.on_reused_handles() if self.hosting is Hosting.REUSED_HANDLES else reuse.on_new_handles():
             trial = Trial(self.session, self.race.scenario)
             prefix = list(trial.steps)
-            execution = self._execute(actors, choose)
+            execution = self._execute_with(pause, choose) if pause else self._execute(self.race, choose)
             raise_actors_error(trial, execution)
             trial.steps[:] = prefix
             try:
-                _check(trial, execution)
+                _check(trial, execution, self.race)
             except Violation as violation:
-                if not self.pass_over(violation):
-                    raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
+                raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
         return execution
 
-    def _execute(self, actors: Actors, choose: Chooser) -> Execution:
+    def _needs_a_long_pause(self, failure: ScheduleFailed) -> bool:
+        if not self.race.is_pause:
+            return False
+
+        def fails_with(pause: Pause) -> bool:
+            try:
+                self._run(replay(failure.execution.schedule), pause)
+            except ScheduleFailed as again:
+                return is_same_failure(self.session.target, again.violation, failure.violation)
+            return False
+
+        return not is_due_to_an_expiry(self.race.wait.arguments[0], fails_with)
+
+    def _execute_with(self, pause: Pause, choose: Chooser) -> Execution:
+        self.session.clock.advance(pause.start)
+        execution = self._execute(replace(self.race, rivals=((Call(WAIT, (pause.seconds,)),),)), choose)
+        self.session.clock.advance(self.race.wait.arguments[0] - pause.end)
+        return execution
+
+    def _execute(self, race: Race, choose: Chooser) -> Execution:
+        actors = Actors(self.session, race)
         if self.hosting is Hosting.PROCESSES:
             return actors.run_in_processes(choose)
         try:
@@ -104,14 +132,18 @@ def raise_actors_error(trial: Trial, execution: Execution) -> None:
             raise outcome.error
 
 
-def _check(trial: Trial, execution: Execution) -> None:
+def _check(trial: Trial, execution: Execution, race: Race) -> None:
     actors = actor_logs(execution)
     if not actors[0].operations:  # its call needs an object that the prefix has not returned
         return
     operations = [operation for actor in actors for operation in actor.operations]
     if execution.deadlocked:
         raise _deadlock(trial, execution, operations)
+    if race.is_pause:
+        operations[1] = replace(operations[1], call=race.wait)  # the model knows only the whole wait
     trial.check_race(FaultEvent(_fault(trial, execution), operations[0], tuple(operations[1:])))
+    if race.is_pause and trial.states:
+        trial.call_and_check(race.wait)  # this ends a lease that began at either time, and shows a lost expiry
     trial.check_final_state()
 
 
