@@ -6,20 +6,23 @@ from dataclasses import replace
 
 from fencepost.base.text import listed
 from fencepost.findings.diagnostics import Difference
-from fencepost.races.normalization import NAMED, MaskedRow, State
+from fencepost.races.normalization import NAMED, MaskedRow, State, describe_place
 from fencepost.races.observations import RAISED, Observation
 from fencepost.races.oracle import SerialOracle
+from fencepost.races.times import Mismatch
 from fencepost.schedules.executions import ACTOR_NAMES
 
 
 def difference_of(observation: Observation, oracle: SerialOracle, refused: Collection[int]) -> Difference:
     """Compare with the serial orders of the actors that were not refused. Show identifiers only if they matter."""
     actors = [actor for actor in observation.results if actor not in refused]
+    absent = f" without {listed([ACTOR_NAMES[actor] for actor in refused])}" if refused else ""
+    if mismatch := next(oracle.mismatches(observation, actors), None):
+        return _in_times(mismatch, f"a serial order{absent} gives")
     observations = [observation, *oracle.references(actors)]
     actual, *expected = [oracle.normalizer.state(each, actors, names_identifiers=False) for each in observations]
     if actual in expected:
         actual, *expected = [oracle.normalizer.state(each, actors) for each in observations]
-    absent = f" without {listed([ACTOR_NAMES[actor] for actor in refused])}" if refused else ""
     same_results = [state for state in expected if state.results == actual.results]
     if not same_results:
         return _with_short_names(_in_results(actual, expected, f"a serial order{absent} gives"))
@@ -41,6 +44,13 @@ def describe_cells(cells: Sequence[tuple[str, str]]) -> str:
 def _describe_cell(path: str, text: str) -> str:
     is_only_a_position = path.startswith("[") and "." not in path
     return text if is_only_a_position else f"{path.removeprefix('.')}={text}"
+
+
+def _in_times(mismatch: Mismatch, reference: str) -> Difference:
+    terms = [mismatch.actual.min_term, mismatch.expected.min_term]
+    digits = 1 if abs(terms[0] - terms[1]) > 1 else 6
+    actual, expected = (f"<now{term:+.{digits}f}s>" for term in terms)
+    return Difference(f"{describe_place(mismatch.place)} is", actual, reference, (expected,))
 
 
 def _in_results(actual: State, expected: Sequence[State], reference: str) -> Difference:

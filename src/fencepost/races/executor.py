@@ -46,6 +46,7 @@ class Executor:
     def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
         """Run an execution for a search, which teaches the independence relation by itself."""
         raise_if_terminated()
+        started = time.time()
         if self._reset is not None:
             outcome = self._call("reset", self._reset, changed={})
             if outcome.error is not None:
@@ -57,7 +58,7 @@ class Executor:
             raise
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())
-        observation = replace(observation, drawn_ids=self.seed.drawn_ids())
+        observation = replace(observation, started=started, drawn_ids=self.seed.drawn_ids())
         if checks and not execution.deadlocked:
             observation = self._checked(observation, changed)
         self.seed.restore(changed)

@@ -12,6 +12,7 @@ from fencepost.races.observations import Observation
 from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure, Report
+from fencepost.races.times import Times
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
 from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
@@ -48,7 +49,8 @@ def explore(database: Database, hosts: Sequence[Host], options: Options) -> Repo
         if invariant:
             oracle = InvariantOracle(options.tolerate)
         else:
-            oracle = SerialOracle(Normalizer(seed), executor.observe_serially, options.tolerate)
+            normalizer = Normalizer(seed)
+            oracle = SerialOracle(normalizer, executor.observe_serially, options.tolerate, Times(normalizer))
         explorer = _Explorer(executor, oracle, options)
         result = explorer.check_retry() if options.is_retry else explorer.explore()
         executor.require_no_unseen_writes()

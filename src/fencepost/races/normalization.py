@@ -13,7 +13,7 @@ from fencepost.races.observations import Observation, TableRow
 from fencepost.races.orderings import Orderings, Part, Value
 from fencepost.races.rowids import Rowids
 from fencepost.races.values import Leaf, leaves_of
-from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
+from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous, times_in
 from fencepost.schedules.executions import ACTOR_NAMES, Execution
 from fencepost.storage.database import Seed
 from fencepost.storage.sql.dialects import SQLITE
@@ -31,12 +31,21 @@ Cells = tuple[tuple[str, str], ...]
 """The path and the masked text of each leaf of a row or a result."""
 
 _Position = tuple[str, int]
-"""Where in a row an identifier occurs: the slot of the leaf, and the number of identifiers before it in that leaf."""
+"""Where in a row an identifier or a time occurs: the slot of the leaf, and how many come before it in that leaf."""
 
 
 class MaskedRow(NamedTuple):
     table: str
     cells: Cells
+
+
+class TimeSlot(NamedTuple):
+    """Where a masked time occurs, in terms that hold for all executions with the same state."""
+
+    place: Place
+    row: MaskedRow | None
+    """None in a result."""
+    position: _Position
 
 
 @dataclass(frozen=True)
@@ -71,8 +80,8 @@ class Normalizer:
     def masked(self) -> list[str]:
         """The places that are not compared exactly, in words."""
         masks = self._volatility.masks | dict.fromkeys(self._opaque, Mask.WHOLE)
-        places = [_describe(place) + ("" if mask is Mask.WHOLE else " (in part)") for place, mask in masks.items()]
-        return sorted(places + [f"{_describe(place)} (its order)" for place in self._orderings.unordered])
+        places = [describe_place(each) + ("" if mask is Mask.WHOLE else " (in part)") for each, mask in masks.items()]
+        return sorted(places + [f"{describe_place(place)} (its order)" for place in self._orderings.unordered])
 
     def hides_words_in(self, column: Place) -> bool:
         """Return whether more than times and UUIDs is masked in a column, or in a part of it."""
@@ -125,6 +134,28 @@ class Normalizer:
         state = self._new_state(observation, actors, names_identifiers=names_identifiers)
         self._states[key] = (weakref.ref(observation), state)
         return state
+
+    def masked_times(
+        self, observation: Observation, other: Observation, actors: Collection[int]
+    ) -> dict[TimeSlot, list[float]]:
+        """Return the times that the state has rounded, also in the rows of the seed that only ``other`` has changed."""
+        if not self._volatility.masks:
+            return {}
+        if self._rowids:
+            observation = self._rowids.marked(observation)
+        values: list[tuple[MaskedRow | None, Value]] = [(None, _result(observation, actor)) for actor in actors]
+        kept = Counter(other.removed) - Counter(observation.removed)
+        for row in [*observation.added, *kept.elements()]:
+            masked_row = self._masked_row(row, observation, anonymous)
+            values += [(masked_row, value) for value in self._row_values(row)]
+
+        times = defaultdict(list)
+        for owning_row, value in values:
+            for part in self._parts(value, observation, anonymous):
+                if self._volatility.rounds_times(_sample(part, observation)):
+                    for index, seconds in enumerate(times_in(part.text)):
+                        times[TimeSlot(part.place, owning_row, (part.slot, index))].append(seconds)
+        return times
 
     def _new_state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool) -> State:
         if self._rowids:
@@ -285,7 +316,7 @@ def _digest(value: object) -> str:
     return hashlib.blake2b(repr(value).encode(), digest_size=4).hexdigest()
 
 
-def _describe(place: Place) -> str:
+def describe_place(place: Place) -> str:
     if isinstance(place.owner, str):
         return f"{place.owner}.{place.path}"
     return f"result{place.path} of {ACTOR_NAMES[place.owner]}"

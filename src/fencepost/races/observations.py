@@ -30,6 +30,8 @@ class Observation:
     """The rows of the seed that are gone. An updated row is both removed and added."""
     time: float = 0.0
     """When the execution ended, in seconds since the epoch."""
+    started: float = 0.0
+    """When it began, including the user's ``reset``, which may read the clock for the actors."""
     drawn_ids: frozenset[int] = frozenset()
     """See ``Seed.drawn_ids``."""
     broken_invariant: str | None = None

@@ -10,6 +10,7 @@ from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import RAISED, Observation
 from fencepost.races.overwrites import overwrites_in
 from fencepost.races.refusals import is_routine, refusal_behind
+from fencepost.races.times import Mismatch, Times
 from fencepost.races.volatility import Place
 from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Refusal
 from fencepost.storage.sql.catalog import Catalog
@@ -130,9 +131,15 @@ class SerialOracle:
     """
 
     def __init__(
-        self, normalizer: Normalizer, run_serially: Callable[[Order], Observation], tolerated: Collection[Reason]
+        self,
+        normalizer: Normalizer,
+        run_serially: Callable[[Order], Observation],
+        tolerated: Collection[Reason],
+        times: Times | None = None,
     ) -> None:
+        """Without ``times``, a masked time counts only to the hour. With it, a failure needs ``reconsider``."""
         self.normalizer = normalizer
+        self._times = times
         self._run_serially = run_serially
         self._tolerated = tolerated
         self._serial: dict[Order, Observation] = {}
@@ -148,6 +155,8 @@ class SerialOracle:
                 f"two runs of {describe_order(order)} differ in the number or the structure of their rows or results, "
                 "so there is nothing to compare with: make the actors deterministic, or state an invariant with check="
             )
+        if self._times:
+            self._times.learn(one, other)
         self._serial.setdefault(order, one)
 
     def scrutinize(self, observation: Observation, catalog: Catalog) -> None:
@@ -198,6 +207,8 @@ class SerialOracle:
                 return
         if self.verdict(replay).problem is None:
             self.normalizer.reconcile(failure, replay)
+        if self._times:
+            self._times.learn(failure, replay)
 
     def references(self, actors: Collection[int]) -> list[Observation]:
         """Return an observation of each serial order of just these actors."""
@@ -207,10 +218,16 @@ class SerialOracle:
                 self.calibrate(order, self._run_serially(order), self._run_serially(order))
         return [self._serial[order] for order in orders]
 
-    def _is_explained(self, observation: Observation, actors: Collection[int]) -> bool:
+    def mismatches(self, observation: Observation, actors: Collection[int]) -> Iterator[Mismatch | None]:
+        """For each serial order that has the same state, yield a time in which it differs nonetheless, or None."""
         references = self.references(actors)  # first, since this may widen the masks
         state = self.normalizer.state(observation, actors)
-        return any(self.normalizer.state(reference, actors) == state for reference in references)
+        for reference in references:
+            if self.normalizer.state(reference, actors) == state:
+                yield self._times.mismatch(observation, reference, actors) if self._times else None
+
+    def _is_explained(self, observation: Observation, actors: Collection[int]) -> bool:
+        return None in self.mismatches(observation, actors)
 
     def _has_told(self, observation: Observation, actor: int) -> bool:
         def result(of: Observation) -> object:

@@ -31,7 +31,8 @@ _DIGITS = re.compile(r"\d\d{8,}")
 _DIGITS_OF_ID = 9
 _UUID = re.compile(UUID)
 _TIMESTAMP = re.compile(TIMESTAMP)
-_UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
+_UNIX_TIME = re.compile(r"(?<![\w.-])[12]\d{9}(?:\d{3}|\d{6}|\d{9})?(?:\.\d+)?(?![\w-])")
+_DIGITS_OF_SECONDS = 10
 _LONG_WORD = re.compile(rf"""(?<![^\s"'>,;()])[^\s"'<>,;()]{{{MIN_TOKEN_LENGTH},}}""")  # but not <now+30d>
 _SEPARATOR = re.compile(r"[^\w+/=.-]")  # the others occur at random in Base64 and in numbers
 _CONSTANTS = frozenset({"", "NULL", "None", "True", "False"})
@@ -116,6 +117,10 @@ class Volatility:
         """Return whether the mask of a place hides more than times and UUIDs."""
         return self.masks.get(place, Mask.NONE) >= Mask.TOKENS
 
+    def rounds_times(self, sample: Sample) -> bool:
+        """Return whether the masked text has a distance from the clock in place of a time."""
+        return sample.place in self.masks and "<now" in self.masked(sample, anonymous)
+
     def measures(self, sample: Sample) -> str:
         """Describe what is steady about a text, to go after its masked form."""
         steady = [measure for measure in Measure if (sample.place, measure) not in self._unsteady]
@@ -183,6 +188,18 @@ def anonymous(_identifier: str) -> str:
     return "<new>"
 
 
+def times_in(text: str) -> list[float]:
+    """Return the times that a mask recognizes in a text, in seconds since the epoch."""
+    found = []
+
+    def collect(seconds: float) -> str:
+        found.append(seconds)
+        return _distance(0)
+
+    _replace_times(text, collect)
+    return found
+
+
 def _measured(sample: Sample, measure: Measure) -> int:
     return measure.of(_relative_times(sample.text, sample.time))  # a time may lack its trailing zeros
 
@@ -205,15 +222,23 @@ def _by_place(samples: Iterable[Sample]) -> dict[Place, list[Sample]]:
 
 
 def _relative_times(text: str, now: float) -> str:
-    def relative_timestamp(match: re.Match[str]) -> str:
+    return _replace_times(text, lambda seconds: _distance(seconds - now))
+
+
+def _replace_times(text: str, replacement: Callable[[float], str]) -> str:
+    def replace_timestamp(match: re.Match[str]) -> str:
         try:
             moment = datetime.fromisoformat(match[0])
         except ValueError:
             return match[0]
-        return _distance(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() - now)
+        return replacement(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
 
-    text = _TIMESTAMP.sub(relative_timestamp, text)
-    return _UNIX_TIME.sub(lambda match: _distance(int(match["seconds"]) - now), text)
+    def replace_unix_time(match: re.Match[str]) -> str:
+        digits = match[0].replace(".", "")  # whatever the unit is, the seconds come first
+        return replacement(float(f"{digits[:_DIGITS_OF_SECONDS]}.{digits[_DIGITS_OF_SECONDS:]}"))
+
+    text = _TIMESTAMP.sub(replace_timestamp, text)
+    return _UNIX_TIME.sub(replace_unix_time, text)
 
 
 def _distance(seconds: float) -> str:
