@@ -14,9 +14,3 @@ def test_a_chain_of_definitions_is_included_up_to_the_name_that_is_used(names, u
     chain = [f"{name} = {operand} + 1" for name, operand in zip(names, operands, strict=True)]
     statements = ast.parse("\n".join(["import json, os.path", *chain])).body
     assert needed(statements, [names[used]]) == ["import os.path", *chain[: used + 1]]
-
-
-def test_annotations_need_no_imports_and_stay_in_the_original():
-    tree = ast.parse("from pathlib import Path\ndef size(path: Path) -> int: return 1")
-    assert needed(tree.body, ["size"]) == ["def size(path):", "    return 1"]
-    assert "path: Path" in ast.unparse(tree)

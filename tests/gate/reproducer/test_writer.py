@@ -256,6 +256,73 @@ def test_every_definition_of_a_name_is_kept(write, output_of):
     assert output_of(write(source, [SIZE]).lines)[-1] == "actual: [1]"
 
 
+SIZES_OF_TWO = {
+    "annotations of a nested function": """
+        def size(shop):
+            def parse(text: str) -> int: pass
+            return parse.__annotations__["return"]("2")
+    """,
+    "postponed annotations": """
+        from __future__ import annotations
+        from typing import TYPE_CHECKING
+        if TYPE_CHECKING:
+            from missing import Shop
+        def size(shop: Shop):
+            hint = size.__annotations__["shop"]
+            return len(hint) - 2
+    """,
+    "annotations in quotes": """
+        import typing
+        from fractions import Fraction
+        def _parse(text: list["Fraction"]): pass
+        def size(shop): return int(typing.get_args(typing.get_type_hints(_parse)["text"])[0](2))
+    """,
+    "a renamed class in a signature": """
+        from datetime import time
+        def _at(time: time, hour=time(2).hour): return _at.__annotations__["time"](hour).hour
+        def size(shop): return _at(None)
+    """,
+    "registered by a decorator": """
+        import functools
+        @functools.singledispatch
+        def _measure(value): return 0
+        @_measure.register
+        def _(value: list): return len(value)
+        def size(shop): return _measure(shop)
+    """,
+    "registered by a base class": """
+        class Table: pass
+        class Orders(Table): pass
+        class Items(Table): pass
+        def size(shop): return len(Table.__subclasses__())
+    """,
+    "the variable of a loop": """
+        for _last in (1, 2): pass
+        _sizes = [_last]
+        def size(shop): return _sizes[0]
+    """,
+    "a global that is assigned again": """
+        _count = 0
+        def open(path):
+            global _count
+            _count = 2
+        def size(shop): return _count
+    """,
+    "a variable that is named like the hook": """
+        def size(shop):
+            reach = 2
+            return dict(reach=reach).get("reach")
+    """,
+}
+
+
+@pytest.mark.parametrize("name", SIZES_OF_TWO)
+def test_copied_code_behaves_as_in_the_check_file(name, write, output_of):
+    source = textwrap.dedent(SIZES_OF_TWO[name])
+    draft = write(source if "def open" in source else source + LIST, [SIZE])
+    assert output_of(draft.lines)[-1] == "actual: 2"
+
+
 def test_statements_that_serve_only_the_model_are_not_setup(write, tmp_path, monkeypatch):
     (tmp_path / "shop_model.py").write_text("from fencepost import Model\nclass Shop(Model): pass\n")
     monkeypatch.syspath_prepend(tmp_path)

@@ -12,14 +12,15 @@ from importlib.util import resolve_name
 from pathlib import Path
 from types import ModuleType
 
-from fencepost.gate.reproducer.dependencies import Import, defined_names, is_main_guard, select
+from fencepost.gate.reproducer.dependencies import Import, defined_names, is_main_guard, remove_annotations, select
 from fencepost.gate.reproducer.imports import import_by_file_name, packages_of
 from fencepost.gate.reproducer.inliner import can_inline
 from fencepost.gate.reproducer.lines import parse, unparse
 from fencepost.gate.reproducer.renaming import imported_name, rename, unused_name
 from fencepost.gate.reproducer.setup import has_side_effect, may_have_side_effect, setup_in
 from fencepost.gate.target.functions import CheckFunction, function_of
-from fencepost.gate.target.syntax import contains, module_level, names_in, syntax_tree
+from fencepost.gate.target.syntax import module_level, names_in, syntax_tree
+from fencepost.storage.interception.failpoints import reach
 
 WRITER_MODULES = frozenset(
     {"anyio", "asyncio", "contextlib", "multiprocessing", "os", "signal", "tempfile", "time", "urllib"}
@@ -28,6 +29,9 @@ WRITER_MODULES = frozenset(
 
 INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "pg8000", "psycopg", "psycopg2", "redis"}
 """Importing these neither configures other code, nor reads the address of a database from the environment."""
+
+ADAPTERS = Path(__file__).parents[1] / "exercises"
+"""The directory with the check files of the exercises, which are Fencepost's own."""
 
 FILE_NAME_PREFIXES = ("check_", "test_")
 MEANINGLESS_NAMES = {"self", "cls", "first"}  # ``signature_of`` makes up the last one
@@ -86,7 +90,7 @@ class CheckFile:
         function = function_of(self.module, name)
         definition = copy.deepcopy(function.definition)
         if definition is not None:
-            _resolve_location(definition, self.module)
+            _make_pasteable(definition, self.module)
             rename([definition], self._new_names)
         return replace(function, name=self.name_of(name), definition=definition)
 
@@ -100,10 +104,8 @@ class CheckFile:
         imported = set(unparse(statement for statement in statements if isinstance(statement, Import)))
         statements += parse(line for line in extra_imports if line not in imported).body  # these may need the setup
         setup = self._setup if with_setup else []
-        names = names_in(parse(lines))
-        selected = select(statements, names, setup)
-        if any(contains(statement, ast.AnnAssign) for statement in selected):
-            selected = select(statements, {*names, "annotations"}, setup)  # from ``__future__``
+        future = [each for each in statements if isinstance(each, ast.ImportFrom) and each.module == "__future__"]
+        selected = select(statements, names_in(parse(lines)), [*future, *setup])
 
         imports: list[Import] = []
         others: list[ast.stmt] = []
@@ -148,7 +150,7 @@ def _handle_name(functions: Sequence[CheckFunction], subject: str) -> str:
 def _pasteable_statements(module: ModuleType) -> list[ast.stmt]:
     """Return a copy of the statements that run on import, which means the same in a file elsewhere."""
     tree = copy.deepcopy(syntax_tree(module))
-    _resolve_location(tree, module)
+    _make_pasteable(tree, module)
     statements: list[ast.stmt] = []
     for statement in tree.body:
         match statement:
@@ -164,8 +166,11 @@ def _pasteable_statements(module: ModuleType) -> list[ast.stmt]:
     return statements
 
 
-def _resolve_location(tree: ast.AST, module: ModuleType) -> None:
-    """Resolve relative imports and ``__file__`` in place, since a reproducer is in another directory."""
+def _make_pasteable(tree: ast.AST, module: ModuleType) -> None:
+    """Change code in place for a reproducer, which is in another directory, and has no use for Fencepost's hook."""
+    if Path(module.__file__ or "").parent == ADAPTERS:
+        remove_annotations(tree)  # they would make a standalone reproducer import Fencepost
+    hook_names = {name for name, value in vars(module).items() if value is reach}
 
     class Resolver(ast.NodeTransformer):
         def visit_ImportFrom(self, node: ast.ImportFrom) -> ast.AST:
@@ -176,6 +181,10 @@ def _resolve_location(tree: ast.AST, module: ModuleType) -> None:
 
         def visit_Name(self, node: ast.Name) -> ast.AST:
             return ast.Constant(module.__file__) if node.id == "__file__" else node
+
+        def visit_Call(self, node: ast.Call) -> ast.AST:
+            node.keywords = [each for each in node.keywords if ast.unparse(each.value) not in hook_names]
+            return self.generic_visit(node)
 
     Resolver().visit(tree)
 

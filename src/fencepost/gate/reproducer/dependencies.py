@@ -1,11 +1,11 @@
 """Select the imports and definitions that some lines of code need, from the module in which those lines originate."""
 
 import ast
+import contextlib
 import copy
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from fencepost.gate.reproducer.inliner import WithoutHooks
 from fencepost.gate.reproducer.lines import parse, unparse
 from fencepost.gate.reproducer.renaming import imported_name
 from fencepost.gate.target.syntax import Definition, names_in
@@ -37,8 +37,8 @@ def select(statements: Sequence[ast.stmt], names: Iterable[str], required: Colle
     while pending:
         statement = pending.pop()
         if statement not in copies:
-            copies[statement] = _Untyped().visit(copy.deepcopy(statement))
-            new_names = names_in(copies[statement])
+            copies[statement] = copy.deepcopy(statement)
+            new_names = names_in(statement) | _names_in_quoted_annotations(statement)
             used_names |= new_names
             pending += [definition for name in new_names for definition in definitions[name]]
 
@@ -60,11 +60,10 @@ def defined_names(node: ast.AST) -> Iterator[str]:
     match node:
         case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
             yield node.name
-        case ast.Assign(targets=targets):
-            for target in targets:
-                yield from _assigned_names(target)
-        case ast.AnnAssign(target=target):
-            yield from _assigned_names(target)
+        case ast.Name(ctx=ast.Store()):
+            yield node.id
+        case ast.comprehension():  # its variables are local
+            return
         case ast.alias():
             yield imported_name(node)
         case _:
@@ -77,19 +76,22 @@ def is_main_guard(statement: ast.stmt) -> bool:
     return isinstance(statement, ast.If) and ast.unparse(statement.test) == "__name__ == '__main__'"
 
 
-def _assigned_names(target: ast.expr) -> list[str]:
-    return [node.id for node in ast.walk(target) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)]
+def remove_annotations(tree: ast.AST) -> None:
+    """Remove the annotations of functions in place. This is only for Fencepost's own code, which never reads them."""
+    for node in ast.walk(tree):
+        if isinstance(node, Definition):
+            node.returns = None
+        elif isinstance(node, ast.arg):
+            node.annotation = None
 
 
-class _Untyped(WithoutHooks):
-    """Removes the annotations of functions, which would only add imports to a reproducer."""
-
-    def visit_FunctionDef(self, node: Definition) -> ast.AST:  # noqa: N802 - named by ast.NodeVisitor
-        node.returns = None
-        return self.generic_visit(node)
-
-    visit_AsyncFunctionDef = visit_FunctionDef  # noqa: N815 - named by ast.NodeVisitor
-
-    def visit_arg(self, node: ast.arg) -> ast.AST:
-        node.annotation = None
-        return node
+def _names_in_quoted_annotations(statement: ast.stmt) -> set[str]:
+    """Return the names that ``typing.get_type_hints`` would look up for annotations such as ``list["Item"]``."""
+    annotations = [getattr(node, field, None) for node in ast.walk(statement) for field in ("annotation", "returns")]
+    names = set()
+    for annotation in filter(None, annotations):
+        for node in ast.walk(annotation):
+            if isinstance(node, ast.Constant) and isinstance(node.value, str):
+                with contextlib.suppress(SyntaxError, ValueError):  # the value of a ``Literal`` can be any text
+                    names |= names_in(ast.parse(node.value))
+    return names

@@ -9,9 +9,6 @@ from fencepost.gate.reproducer.literals import is_literal
 from fencepost.gate.target.functions import CheckFunction
 from fencepost.gate.target.syntax import Definition, contains, names_in
 
-HOOK_FUNCTION = "reach"
-"""The name of ``failpoints.reach``, which a check file can pass to the code under test. A reproducer leaves it out."""
-
 
 @dataclass(frozen=True)
 class Expression:
@@ -78,7 +75,7 @@ def _inlined(function: CheckFunction, values: Sequence[object]) -> ast.stmt | No
     (statement,) = copy.deepcopy(_without_docstring(function.definition))
     function_globals = function.function.__globals__
     known = {}
-    for name in (names_in(statement) - _bound_names(statement)) & function_globals.keys():
+    for name in (names_in(statement) - _bound_names(statement) - function.rebound_globals) & function_globals.keys():
         value = function_globals[name]
         # A mutable global, such as a list, may be shared between calls: it has to keep its name.
         if isinstance(value, Hashable) and is_literal(value):
@@ -105,15 +102,7 @@ def _bound_names(statement: ast.stmt) -> set[str]:
     return names
 
 
-class WithoutHooks(ast.NodeTransformer):
-    """Removes the keyword arguments that pass Fencepost's hook function to the code under test."""
-
-    def visit_Call(self, node: ast.Call) -> ast.AST:
-        node.keywords = [keyword for keyword in node.keywords if ast.unparse(keyword.value) != HOOK_FUNCTION]
-        return self.generic_visit(node)
-
-
-class Substitution(WithoutHooks):
+class Substitution(ast.NodeTransformer):
     """Replaces names by their values, and evaluates the calls and f-strings that consist only of known values."""
 
     def __init__(self, values: Mapping[str, object]) -> None:
@@ -128,7 +117,7 @@ class Substitution(WithoutHooks):
         names = names_in(node)
         if names and all(self._is_known(name) for name in names):  # such as job.encode()
             return _node_for(eval(ast.unparse(node), {}, self._values))  # noqa: S307 - code from the check file
-        return super().visit_Call(node)
+        return self.generic_visit(node)
 
     def visit_JoinedStr(self, node: ast.JoinedStr) -> ast.AST:
         self.generic_visit(node)

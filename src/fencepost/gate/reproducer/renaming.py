@@ -37,9 +37,16 @@ def _rename(node: ast.AST, new_names: Mapping[str, str], *, in_class: bool = Fal
             node.asname = new_names[node.asname or node.name]
 
     if isinstance(node, Definition | ast.Lambda):
-        # Callers may pass a parameter by keyword, so it keeps its name.
-        parameters = {parameter.arg for parameter in ast.walk(node.args) if isinstance(parameter, ast.arg)}
-        new_names = {old: new for old, new in new_names.items() if old not in parameters}
-        in_class = False
+        _rename_in_function(node, new_names)
+        return
     for child in ast.iter_child_nodes(node):
         _rename(child, new_names, in_class=in_class or isinstance(node, ast.ClassDef))
+
+
+def _rename_in_function(function: Definition | ast.Lambda, new_names: Mapping[str, str]) -> None:
+    """Callers may pass a parameter by keyword, so it keeps its name. It hides a global only within the body."""
+    parameters = {parameter.arg for parameter in ast.walk(function.args) if isinstance(parameter, ast.arg)}
+    in_body = {old: new for old, new in new_names.items() if old not in parameters}
+    body = [function.body] if isinstance(function, ast.Lambda) else function.body
+    for child in ast.iter_child_nodes(function):
+        _rename(child, in_body if child in body else new_names)

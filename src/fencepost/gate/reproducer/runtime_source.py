@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from importlib import resources
 
-from fencepost.gate.reproducer.dependencies import Import
+from fencepost.gate.reproducer.dependencies import Import, remove_annotations
 
 RUNTIME_PACKAGE = "fencepost.program"
 
@@ -45,7 +45,9 @@ def _read(name: str) -> RuntimeModule:
     dependencies = []
     statements = []
     end_of_imports = 0
-    for statement in ast.parse(source).body:
+    tree = ast.parse(source)
+    remove_annotations(tree)  # they would only add imports to a reproducer
+    for statement in tree.body:
         if isinstance(statement, Import):
             end_of_imports = statement.end_lineno or 0
         match statement:

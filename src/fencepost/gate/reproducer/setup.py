@@ -11,19 +11,21 @@ from types import ModuleType
 from fencepost.gate.reproducer.dependencies import Import, defined_names, select
 from fencepost.gate.reproducer.imports import packages_of
 from fencepost.gate.target.options import OPTIONS_WITHOUT_A_MODEL, WORKER_OPTIONS
-from fencepost.gate.target.syntax import contains, is_type_checking, module_level
+from fencepost.gate.target.syntax import Definition, contains, is_type_checking, module_level, names_in
 
 _OPTIONS = frozenset({*OPTIONS_WITHOUT_A_MODEL, *WORKER_OPTIONS})
 
 
 def setup_in(statements: Sequence[ast.stmt]) -> list[ast.stmt]:
     """Return the statements that have a side effect, and those that may have one and work without Fencepost."""
-    return [
-        statement
-        for statement in statements
-        if has_side_effect(statement)
-        or (may_have_side_effect(statement) and not _needs_fencepost(statement, statements))
-    ]
+    standard = [each for each in statements if isinstance(each, Import) and not _runs_other_code(each)]
+    registries = {name for each in statements if each not in standard for name in defined_names(each)}
+    setup = []
+    for statement in statements:
+        is_doubtful = may_have_side_effect(statement) or _may_register(statement, registries)
+        if has_side_effect(statement) or (is_doubtful and not _needs_fencepost(statement, statements)):
+            setup.append(statement)
+    return setup
 
 
 def has_side_effect(statement: ast.stmt) -> bool:
@@ -34,6 +36,17 @@ def has_side_effect(statement: ast.stmt) -> bool:
 def may_have_side_effect(statement: ast.stmt) -> bool:
     """Return whether this is a statement like ``_ = config.use_sandbox()`` or ``import test_settings``."""
     return not is_type_checking(statement) and any(map(_runs_other_code, _parts(statement)))
+
+
+def _may_register(statement: ast.stmt, registries: set[str]) -> bool:
+    """Return whether one of these names decorates a definition or is its base class, as for a handler or a table."""
+    parts: list[ast.AST] = []
+    for definition in module_level(ast.Module([statement], type_ignores=[])):
+        if isinstance(definition, Definition | ast.ClassDef):
+            parts += definition.decorator_list
+        if isinstance(definition, ast.ClassDef):
+            parts += [*definition.bases, *definition.keywords]
+    return any(names_in(part) & registries for part in parts)
 
 
 def _parts(statement: ast.stmt) -> list[ast.stmt]:

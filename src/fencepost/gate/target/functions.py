@@ -14,7 +14,7 @@ from inspect import Parameter
 from types import ModuleType
 from typing import Any
 
-from fencepost.gate.target.syntax import Definition, bindings, contains, location_of
+from fencepost.gate.target.syntax import Definition, bindings, contains, location_of, rebound_globals
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -61,6 +61,8 @@ class CheckFunction:
     is_generator: bool
     definition: Definition | None
     """The ``def`` statement, if the name is bound by one."""
+    rebound_globals: frozenset[str]
+    """The names in the ``global`` statements of the check file. They are no constants."""
 
     @property
     def parameters(self) -> list[Parameter]:
@@ -131,6 +133,7 @@ def _describe(module: ModuleType, name: str, function: Callable[..., object]) ->
         positional=[parameter for parameter in parameters if parameter.kind in _POSITIONAL],
         keyword_only=keyword_only,
         variadic=[parameter for parameter in parameters if parameter.kind in _VARIADIC],
+        rebound_globals=rebound_globals(module),
         is_coroutine=inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(original),
         is_generator=inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function),
         definition=statement if isinstance(statement, Definition) else None,

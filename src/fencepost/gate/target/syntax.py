@@ -69,6 +69,12 @@ def bindings(module: ModuleType) -> dict[str, ast.stmt]:
     return statements
 
 
+def rebound_globals(module: ModuleType) -> frozenset[str]:
+    """Return the module-level names that a function may assign."""
+    statements = [node for node in ast.walk(syntax_tree(module)) if isinstance(node, ast.Global)]
+    return frozenset(name for statement in statements for name in statement.names)
+
+
 def location_of(module: ModuleType, name: str) -> str:
     """Return ``FILE:LINE`` of the statement that binds a name, or only ``FILE`` if that statement is unknown."""
     file_name = Path(module.__file__ or "").name
