@@ -4,8 +4,10 @@ pytest loads it in every project that has Fencepost installed. So it is outside 
 if the option is given or a test uses a fixture.
 """
 
+import sys
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -129,6 +131,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", "fencepost_replay(*tests, settings=None): run those first, and replay their requests in this one"
     )
+    config.pluginmanager.register(_RefusalSummary(), "fencepost-refusals")
     if not config.getoption("fencepost"):
         _reject_other_options(config)
     elif not any(config.getoption(name, default=None) for name in _OPTIONS_THAT_RUN_NO_TEST):
@@ -156,6 +159,34 @@ def _reject_other_options(config: pytest.Config) -> None:
     for argument in map(str, config.invocation_params.args):
         if argument.startswith("--fencepost-"):
             raise pytest.UsageError(f"{argument.partition('=')[0]} has no effect without --fencepost; add that flag")
+
+
+class _RefusalSummary:
+    """Lists the tests in which ``fencepost.race`` has tolerated a refusal that an actor raised to its caller."""
+
+    def __init__(self) -> None:
+        self._refusals_by_test: dict[str, set[str]] = {}
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        report = yield
+        notices = sys.modules.get("fencepost.races.notices")  # only there if a test uses `race`
+        if notices and (refusals := notices.take_raised_refusals()):
+            # xdist sends all attributes of a report to the controller. `user_properties` would end up in JUnit XML.
+            vars(report)["fencepost_refusals"] = refusals
+        return report
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if refusals := getattr(report, "fencepost_refusals", None):
+            self._refusals_by_test.setdefault(report.nodeid, set()).update(refusals)
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        if not self._refusals_by_test:
+            return
+        terminalreporter.section("refusals that fencepost.race tolerated", yellow=True)
+        for test, refusals in sorted(self._refusals_by_test.items()):
+            terminalreporter.line(f"{test}: {', '.join(sorted(refusals))}")
+        terminalreporter.line("an actor raised each of these to its caller; pass tolerate=() to make that a failure")
 
 
 @pytest.fixture

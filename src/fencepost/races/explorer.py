@@ -8,8 +8,9 @@ from fencepost.races.calibration import CONNECTION_HELP, Calibration, has_statem
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
+from fencepost.races.notices import note_raised_refusals
 from fencepost.races.observations import Observation
-from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle
+from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle, Verdict
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure, Report
 from fencepost.races.times import Times
@@ -117,7 +118,7 @@ class _Explorer:
                 refusals.clear()
             observation = known_by_schedule[execution.schedule] if execution.is_recalled else executor.latest
             self._oracle.scrutinize(observation, executor.seed.catalog)
-            verdict = self._oracle.verdict(observation)
+            verdict = self._verdict(observation)
             if verdict.problem is None:
                 refusals.update(set(verdict.refused.values()))
             elif failure := self._simplest_confirmed(observation):
@@ -130,8 +131,15 @@ class _Explorer:
 
         return explain(failure, self._oracle, self._executor.seed, is_retry=self._options.is_retry)
 
+    def _verdict(self, observation: Observation) -> Verdict:
+        verdict = self._oracle.verdict(observation)
+        if verdict.problem is None:
+            raising = [actor for actor in verdict.refused if observation.error_of(actor) is not None]
+            note_raised_refusals(verdict.refused[actor] for actor in raising)
+        return verdict
+
     def _fails(self, observation: Observation) -> bool:
-        return self._oracle.verdict(observation).problem is not None
+        return self._verdict(observation).problem is not None
 
     def _confirmed(self, observation: Observation) -> Observation | None:
         """Return the replay of a failure, or None if this is no failure after all."""

@@ -4,7 +4,7 @@ import hashlib
 import re
 import weakref
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple
@@ -32,6 +32,10 @@ Cells = tuple[tuple[str, str], ...]
 
 _Position = tuple[str, int]
 """Where in a row an identifier or a time occurs: the slot of the leaf, and how many come before it in that leaf."""
+
+
+Respell = Callable[[Place, str, str], str]
+"""Takes a place, a text in it, and the masked form of that text. Returns the form that is compared instead."""
 
 
 class MaskedRow(NamedTuple):
@@ -63,7 +67,8 @@ class Normalizer:
     So it does not matter which actor has drawn which id, but a reference to the other actor's new row still shows.
     """
 
-    def __init__(self, seed: Seed) -> None:
+    def __init__(self, seed: Seed, respell: Respell | None = None) -> None:
+        self._respell = respell
         self._tables = seed.catalog.tables
         self._rowids = Rowids(seed.catalog, seed.contents) if seed.catalog.dialect is SQLITE else None
         self._generated_ids = seed.generated_ids
@@ -122,6 +127,10 @@ class Normalizer:
             self._volatility.are_tokens_unique = False
             self._states.clear()
         return agree(names_identifiers=True)
+
+    def forget_states(self) -> None:
+        """Call this when ``respell`` has changed its mind."""
+        self._states.clear()
 
     def state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool = True) -> State:
         """Return the state with the results of just these actors. The caller must not change it."""
@@ -223,6 +232,8 @@ class Normalizer:
     def _masked(self, part: Part, observation: Observation, name: Namer) -> str:
         sample = _sample(part, observation)
         text = self._volatility.masked(sample, name)
+        if self._respell:
+            text = self._respell(part.place, part.text, text)
         if self._volatility.hides_words(part.place) and any(_is_in(part.place, column) for column in self.measured):
             return text + self._volatility.measures(sample)
         return text

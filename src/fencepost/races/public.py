@@ -69,7 +69,7 @@ def race(
             counts as a second actor, but the two never overlap. This needs a ``check``.
         reset: Called before each schedule, to clear state outside of the database, such as a cache.
         tolerate: The errors with which an actor may give up, if it leaves nothing behind: members of ``Refusal``, and
-            exception classes. By default, all members of ``Refusal``.
+            exception classes. By default, all members of ``Refusal``. pytest's summary lists those that were raised.
         budget: The most schedules to explore. If half of it is not enough for all, the rest goes to those with the
             fewest preemptions.
         max_preemptions: In that second half, explore only the schedules with up to this many preemptions.
