@@ -41,6 +41,19 @@ from pathlib import Path
 def open(path): return Path(path)
 def add(file, x: int): file.write_text(f"{file.exists() and file.read_text()} {x}")
 """
+WITH_AN_UNREACHED_OPERATION = """from pathlib import Path
+from fencepost import Call, Model
+class Flag(Model):
+    empty = False
+    def actions(self, state): yield Call("set")
+    def set(self, state): return True, None
+    def clear(self, state): return False, None
+MODEL = Flag()
+def open(path): return Path(path)
+def set(file): file.touch()
+def clear(file): raise NotImplementedError
+def observe(path): return Path(path).exists()
+"""
 BUSY_PROCESSES = 3  # two runners and at least one check
 
 
@@ -102,6 +115,17 @@ def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
     assert "add() changes the file" in warning
     assert f"warning: {warning}\n\nseed:" in process.stdout
     assert "which no operation reveals" in result_file(tmp_path, "report.html")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("options", "exit_status"), [([], 0), (["--strict"], 2)])
+def test_an_operation_that_no_scenario_reaches_is_listed_and_fails_strict(options, exit_status, tmp_path):
+    (tmp_path / "mine.py").write_text(WITH_AN_UNREACHED_OPERATION)
+    process = gate(tmp_path, "mine.py", "-k", "kill", *options)
+    assert process.returncode == exit_status
+    (warning,) = written(tmp_path)["unchecked"]
+    assert warning.startswith("mine.py: no scenario reaches clear(),")
+    assert f"warning: {warning}" in process.stdout
 
 
 @pytest.mark.integration

@@ -227,6 +227,8 @@ class Result:
 
     is_applicable: bool = True
     """False if the check was skipped because it has nothing to try on this target."""
+    is_unreached: bool = False
+    """Whether the check was skipped because no scenario reaches its operation."""
 
     @classmethod
     def from_config_error(cls, error: ConfigError) -> Self:

@@ -12,7 +12,7 @@ from typing import TypeVar
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.notices import Notice
+from fencepost.base.notices import Notice, Topic
 from fencepost.base.pytest_private import suppress_interrupt_banner
 from fencepost.findings.accepted import AcceptedGateFinding
 from fencepost.findings.display import Display, Progress
@@ -27,7 +27,7 @@ from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, Outcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
-from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
+from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown, unreached_operations
 from fencepost.gate.results import Result, Status, Verdict
 from fencepost.gate.runner import RunnerContext
 
@@ -203,7 +203,9 @@ class GatePlugin:
 
     def _record_blind_spots(self, file: TargetFile) -> None:
         outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
-        if reason := explain_blind_spots(outcomes):
+        for operation in unreached_operations(outcomes):
+            self._log.add(Notice(Topic.UNCHECKED, messages.unreached_operation(file.label, operation)))
+        if reason := explain_blind_spots(outcomes, strict=self._settings.strict):
             item = file.unjudged_item(Result(Status.ERROR, reason))
             item.execute()
             self._record(item)

@@ -20,8 +20,11 @@ def completed(context: CheckContext) -> Result:
     if context.coverage.gap:
         return Result(Status.SKIPPED, context.coverage.gap, output=context.output)
     if reason := _why_nothing_was_tried(context):
-        only_reads = bool(context.stats[SCENARIOS]) and not context.exploration.is_writer(context.part)
-        return Result(Status.SKIPPED, reason, output=context.output, is_applicable=not only_reads)
+        is_unreached = not context.stats[SCENARIOS]
+        is_applicable = is_unreached or context.exploration.is_writer(context.part)
+        return Result(
+            Status.SKIPPED, reason, output=context.output, is_applicable=is_applicable, is_unreached=is_unreached
+        )
     return Result(Status.PASSED, output=context.output)
 
 

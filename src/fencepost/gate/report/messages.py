@@ -22,6 +22,13 @@ def print_notice(notice: Notice) -> None:
         print(line, file=sys.stderr)
 
 
+def unreached_operation(file: str, operation: str) -> str:
+    return (
+        f"{file}: no scenario reaches {operation}(), so that operation is not checked;"
+        " make the model's actions() offer it in a state that the code reaches"
+    )
+
+
 def interrupted(unfinished: int) -> str:
     return f"interrupted; {counted(unfinished, 'check')} did not finish" if unfinished else "interrupted"
 

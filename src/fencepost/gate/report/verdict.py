@@ -1,8 +1,9 @@
 """Decides the verdict on a run from the outcomes of its checks.
 
 Passing checks prove little if the file has a blind spot: a driver whose statements Fencepost cannot intercept, or an
-operation that writes but never met a fault or a concurrent call. ``decide`` does not look for blind spots. Its callers
-first call ``explain_blind_spots`` and record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
+operation that writes but never met a fault or a concurrent call. With ``--strict``, an operation that no scenario
+reaches is one, too. ``decide`` does not look for blind spots. Its callers first call ``explain_blind_spots`` and
+record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
 """
 
 from collections.abc import Sequence
@@ -10,6 +11,7 @@ from collections.abc import Sequence
 from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import Result, Status, Verdict
+from fencepost.gate.stats import SCENARIOS
 
 _VERDICTS = {
     Status.PASSED: Verdict.VALID,
@@ -63,7 +65,7 @@ def _has_tested(outcome: Outcome) -> bool:
     return outcome.result.stats.tried_anything or outcome.result.status in (Status.WARNING, Status.KNOWN)
 
 
-def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:
+def explain_blind_spots(outcomes: Sequence[Outcome], *, strict: bool = False) -> str | None:
     """Explain why a file cannot be called valid although none of its checks failed.
 
     Return None if the file has no blind spot, or if a check did fail. All outcomes must belong to the same file.
@@ -77,7 +79,19 @@ def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:
         return f"{file}: {messages.unseen_drivers(sorted(drivers))}; {supported}"
     if writers := _untested_writers(results):
         return "; ".join(f"{file}: {_explain_untested(writer, outcomes)}" for writer in writers)
+    if strict and (operations := unreached_operations(outcomes)):
+        return f"{file}: --strict requires a scenario for {', '.join(f'{name}()' for name in operations)}"
     return None
+
+
+def unreached_operations(outcomes: Sequence[Outcome]) -> list[str]:
+    """Return each operation for which a check has found no scenario, and no other check of the file has had one."""
+    operations = {outcome.check.part for outcome in outcomes if outcome.result.is_unreached}
+    for outcome in outcomes:
+        operations.difference_update(outcome.result.disturbed)
+        if outcome.result.stats[SCENARIOS]:
+            operations.discard(outcome.check.part)
+    return sorted(operations)
 
 
 def _untested_writers(results: Sequence[Result]) -> list[str]:

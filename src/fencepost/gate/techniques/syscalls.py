@@ -72,7 +72,7 @@ class Syscalls(ScenarioTechnique):
         with context.session:
             scenarios = list(scenarios_with_first_open(context, limit))
             if not scenarios:
-                raise Unsupported("no scenario reaches this operation")
+                return  # the report says that no scenario reaches the operation
             if not _inject_at_random(context, scenarios, SHORT_INJECTIONS if context.part == SHORT else INJECTIONS):
                 raise Unsupported("the call uses no file")
 
