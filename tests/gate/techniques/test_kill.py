@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.gate.exercises.worker_model import QUEUE
 from fencepost.gate.reproducer.standalone import standalone
+from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import write_check_file
 from tests.gate.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS
@@ -35,6 +36,24 @@ def take(con, name, quantity):
     if os.getppid() != runner_pid:  # the process of the check is a child of the runner
         {statement}
     return plain_take(con, name, quantity)
+"""
+
+# As in optuna: a killed open() leaves no index. The next open() works, but the one after it adds a second row.
+FAILS_IN_A_LATER_OPEN = """
+import sqlite3, sys
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    if not con.execute("PRAGMA table_info(studies)").fetchall():
+        con.execute("CREATE TABLE studies (name, trials)")
+        con.execute("CREATE UNIQUE INDEX names ON studies (name)")
+    con.execute("INSERT OR IGNORE INTO studies VALUES ('study', 0)")
+    if con.execute("SELECT count(*) FROM studies").fetchone()[0] > 1:
+        {failure}
+    return con
+
+def add(con): con.execute("UPDATE studies SET trials = trials + 1")
+def trials(con): return con.execute("SELECT max(trials) FROM studies").fetchone()[0]
 """
 
 KEEPS_ITS_TOTAL_IN_A_FILE = """
@@ -156,3 +175,11 @@ def test_the_reproducer_leaves_half_of_the_change(form, tmp_path):
     (database,) = tmp_path.glob("tmp*/mine.db")
     with contextlib.closing(sqlite3.connect(database)) as connection:
         assert ("a", 0) in connection.execute("SELECT * FROM inbox").fetchall()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("failure", ["raise LookupError('two studies')", "sys.exit(3)"])
+def test_a_reproducer_expects_the_failure_of_an_open_within_a_later_call(failure, tmp_path):
+    result = check_source(tmp_path, FAILS_IN_A_LATER_OPEN.format(failure=failure), Check("kill", "open", seed=1))
+    assert result.status is Status.FAILED
+    assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail

@@ -202,8 +202,7 @@ class FaultWriter:
 
 
 def _error_of_open(operation: Operation) -> Raised | None:
-    has_stopped = operation.trace is not None and operation.trace.stopped_in_open
-    return operation.result if has_stopped and isinstance(operation.result, Raised) else None
+    return operation.result if operation.stopped_in_open and isinstance(operation.result, Raised) else None
 
 
 def with_own_handle(calls: CallWriter, lines: Sequence[str], client: int) -> list[str]:

@@ -35,11 +35,12 @@ class HandleWriter:
 
     def close_all(self) -> list[str]:
         """Close the open handles, last opened first."""
-        lines = []
-        for client in reversed(self._open.values()):
-            lines += self._calls.as_client(client, self._calls.close(client))
-        self._open.clear()
-        return lines
+        return [line for client in reversed(list(self._open.values())) for line in self.close(client)]
+
+    def close(self, client: int) -> list[str]:
+        """Close the handle of a client, if it is open."""
+        opener = self._open.pop(self._calls.names.handle(client), None)
+        return [] if opener is None else self._calls.as_client(opener, self._calls.close(opener))
 
     def create_storage(self) -> list[str]:
         """Open the first handle if no handle has been opened yet, which creates the files or tables."""

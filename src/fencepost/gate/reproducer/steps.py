@@ -126,11 +126,18 @@ class StepWriter:
         return [*lines, *self._closing(steps, lines)]
 
     def operation(self, operation: Operation, *, is_last: bool = False) -> list[str]:
-        """Return the lines for a call without a fault, on a handle that is open."""
+        """Return the lines for a call without a fault, on a handle that is open, or for the ``open`` that ended it."""
         is_wrong = is_last and isinstance(self._symptom, WrongCall)
         display = OutcomeDisplay(prints=self._is_past_fault or is_last, is_wrong=is_wrong, propagates=is_wrong)
-        lines = self._calls.call(operation.call, operation.result, operation.client, display)
+        if not _fails_to_open(operation, is_last=is_last):
+            lines = self._calls.call(operation.call, operation.result, operation.client, display)
+        elif isinstance(operation.result, Raised):
+            lines = self._calls.failed_open(operation.result, operation.client, display)
+        else:  # it hangs, or exits the process
+            lines = self._calls.open(operation.client)
         lines = self._calls.as_client(operation.client, lines)
+        if is_wrong and operation.stopped_in_open:
+            return [*self._calls.expect("no exception"), *lines]
         return [*self._expectation(), *lines] if is_last else lines
 
     def observation(self) -> list[str]:
@@ -155,7 +162,9 @@ class StepWriter:
     def _plain_step(self, operation: Operation, remarks: Sequence[str], *, is_last: bool) -> list[str]:
         lines = ["", *remarks] if remarks else []
         self._is_past_fault |= bool(remarks) or isinstance(operation.call, CancelledCall)
-        if operation.call.function != WAIT:
+        if _fails_to_open(operation, is_last=is_last):
+            lines += self._handles.close(operation.client)
+        elif operation.call.function != WAIT:
             lines += self._handles.open([operation.client])
         return [*lines, *(self._last_operation(operation) if is_last else self.operation(operation))]
 
@@ -224,6 +233,14 @@ class StepWriter:
     def _comment(self, text: str) -> str:
         text = shorten(text.replace(DATABASE_NAME, self._file_name), MAX_COMMENT_WIDTH)
         return f"# {text[:1].upper()}{text[1:]}."
+
+
+def _fails_to_open(operation: Operation, *, is_last: bool) -> bool:
+    """Return whether the outcome of a call is that of ``open``, which a check runs within the first call on a handle.
+
+    A call without a result counts only as the last step. An earlier one was ended by a fault.
+    """
+    return operation.stopped_in_open and (is_last or isinstance(operation.result, Raised))
 
 
 def _is_pending(step: Step) -> bool:
