@@ -67,7 +67,7 @@ def add_options(add: Callable[..., object]) -> None:
         "--fencepost-budget",
         type=int,
         metavar="N",
-        help="run up to N schedules of each race, and N crashes of each request (default: 4 to 12)",
+        help="run up to N schedules of each race, and N crashes of each request (default: 4 to 20)",
     )
     add(
         "--fencepost-pairs",

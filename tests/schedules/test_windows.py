@@ -61,6 +61,19 @@ def test_the_first_write_after_a_read_goes_first_and_a_loop_counts_once(memory):
     ]
 
 
+def test_an_actor_is_also_interrupted_between_two_reads(memory):
+    def function():
+        if not memory.get("paid"):
+            balance = memory.get("x")
+            memory.put("paid", 1)
+            memory.put("x", balance + 1)
+
+    with memory.running(function, function) as run:
+        windows = windows_of(run, (0, 1))
+        balances = [memory.values["x"] for _ in through_windows(run, windows)]
+    assert (windows[-1].promise, balances) == (Promise.SECOND_READ, [1, 1, 2])
+
+
 def test_an_actor_is_interrupted_between_two_writes_that_the_other_makes_in_the_opposite_order(memory):
     def writing(*keys):
         def function():

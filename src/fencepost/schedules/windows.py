@@ -6,6 +6,9 @@ systematic search gets to each window sooner or later, but spends most schedules
 thousands. So this tries one schedule for each window, with a switch as late in it as possible: right before the write.
 The first actor has then passed all of its checks, and has not yet done anything that would stop the other one.
 
+That switch makes all reads stale, and two stale reads may cancel out. If both actors have read an order as unpaid and
+the same balance, both store the same sum, which is correct. So a switch between two reads is tried as well, but last.
+
 Only the steps count that conflict with one of the other actor. ``Promise`` says before which of those a switch is
 tried. All of this is taken from the serial orders, so it says nothing about a branch that only a race takes. It is a
 heuristic, and must never be the ground for a claim that a search is complete.
@@ -22,10 +25,11 @@ gets a second schedule, in which both actors have read the flag before either se
 
 Example
 -------
-Both actors do the same. Of nine places for a switch, two are tried::
+Both actors do the same. Of nine places for a switch, three are tried::
 
     SELECT user                     nobody writes this
     SELECT voucher
+    ----------------------------    SECOND_READ: only the voucher may be out of date
     SELECT wallet
     ----------------------------    WRITE_AFTER_READ: both reads may be out of date
     UPDATE voucher
@@ -62,6 +66,8 @@ class Promise(IntEnum):
     """One of the above, in a cache. Most only fill an entry that was missing."""
     READ_BACK = auto()
     """The first read of a table that the actor has written, if it then does more than to read."""
+    SECOND_READ = auto()
+    """A read after another one, with a write still to come. The actor then acts on one stale and one fresh result."""
 
 
 @dataclass(frozen=True)
@@ -147,6 +153,7 @@ def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
         reads = {access.region.name for access in footprint if not access.writes}
         writes = {access.region.name for access in footprint if access.writes}
         is_cache = all(name in footprints.caches for name in reads | writes)
+        reads_back = not is_cache and bool(reads & not_read_back)
         promise = None
         if writes and is_cache:
             promise = Promise.CACHE_WRITE if writes & just_read else None
@@ -154,8 +161,8 @@ def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
             promise = Promise.WRITE_AFTER_READ
         elif writes & read:
             promise = Promise.LATER_WRITE
-        elif not writes and not is_cache and reads & not_read_back and not all(map(_only_reads, own[index:])):
-            promise = Promise.READ_BACK
+        elif not writes and (reads_back or just_read) and not all(map(_only_reads, own[index:])):
+            promise = Promise.READ_BACK if reads_back else Promise.SECOND_READ
         if promise is not None:
             yield Window(step.actor, index, promise, (_stack_of(step) or (step.actor, index), frozenset(writes)))
         if not writes:

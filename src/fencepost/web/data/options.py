@@ -17,7 +17,7 @@ from fencepost.web.data.units import Delivery
 class Budget:
     """How many runs a scenario gets, apart from the serial orders. They are counts, so that a run can be repeated."""
 
-    total: int = 12
+    total: int = 20
     """The most schedules of one race, and the most crash points of one request."""
     systematic: int = 4
     """The schedules after which the search stops, once each window has had its own. Further ones seldom find more."""
