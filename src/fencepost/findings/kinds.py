@@ -131,7 +131,7 @@ class Symptom(StrEnum):
     """A task is queued, or an outgoing call is made, more often than in a serial run."""
     LOST_UPDATE = "lost-update"
     APPLIED_TWICE = "applied-twice"
-    """A number changes further than in a serial run."""
+    """A number or a date changes further than in a serial run."""
     HALF_DONE = "half-done"
     """One request fails or crashes, but some of its changes stay."""
     EFFECT_BEFORE_COMMIT = "effect-before-commit"

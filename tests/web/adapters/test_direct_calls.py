@@ -14,8 +14,9 @@ from django.utils.functional import SimpleLazyObject
 
 from fencepost.web.adapters.direct import rewriting
 from fencepost.web.adapters.direct.callees import functions_behind, is_async
-from fencepost.web.adapters.direct.rewriting import CallWatch, as_called_from
-from fencepost.web.recording.discovery import NO_CHECKPOINT
+from fencepost.web.adapters.direct.mirrors import as_called_from
+from fencepost.web.adapters.direct.rewriting import CallWatch
+from fencepost.web.recording.unrecorded import UNRECORDED
 
 
 def errors_by_place(outcome):
@@ -40,11 +41,18 @@ def test_only_the_outermost_functions_under_test_are_examined(project):
         "POST /fee",
         "function mill.models.Farmer.owe",
         "function mill.models.Sack.bill",
+        "function mill.services.add_fee",
+        "function mill.services.add_opening_balance",
+        "function mill.services.first_sack",
         "function mill.services.lend_under_lock",
     }
-    assert list(outcome.report["dismissed"]["safe-caller"]) == ["function mill.models.Farmer.owe"]
-    assert outcome.report["not_examined"] == {str(NO_CHECKPOINT): ["function mill.services.waive"]}
-    assert not outcome.report["errors"]
+    notes = {each["location"]["function"]: each["rule"] for each in outcome.report["findings"] if not each["harmful"]}
+    assert notes == {"add_opening_balance": "arrangement", "first_sack": "arrangement"}
+    assert outcome.report["dismissed"]["safe-caller"].keys() == {
+        "function mill.models.Farmer.owe",
+        "function mill.services.add_fee",
+    }
+    assert outcome.report["errors"] == [f"function mill.services.waive {UNRECORDED}"]
 
 
 @pytest.mark.slow
@@ -63,9 +71,13 @@ def test_a_method_goes_from_red_to_green(project):
 
 
 @pytest.mark.slow
-def test_a_function_may_rely_on_atomic_requests(project):
+def test_a_function_gets_a_transaction_that_it_needs_only_if_its_test_or_production_has_one(project):
     mill = project("django_direct")
     mill.edit([("test_mill.py", "with transaction.atomic():", "if True:")])
+    isolated = mill.run("-k", "needs_a_transaction")
+    assert (isolated.exit_status, "so it was given one" in isolated.summary) == (0, True)
+
+    mill.edit([("test_mill.py", ", TestCase", ", TransactionTestCase as TestCase")])
     without = mill.run("-k", "needs_a_transaction")
     assert "TransactionManagementError" in without.summary
     assert without.exit_status == 2
@@ -90,6 +102,8 @@ def test_each_actor_has_its_own_session_and_instances(project):
         "function ferry.count_trip": {"lost-update"},
         "function ferry.count_repair": {"lost-update"},
         "function ferry.take_fare": {"lost-update"},
+        "function ferry.burn_fuel": {"lost-update"},
+        "function ferry.give_tip": {"lost-update"},
         "POST ferry.book": {"accepted-twice"},
     }
     assert outcome.examined == {*outcome.symptoms(), "function ferry.refuel"}
@@ -126,8 +140,8 @@ def test_code_that_differs_from_its_source_is_left_alone(pytestconfig):
         return abs(-1000)
 
     instrumented.__code__ = instrumented.__code__.replace(co_names=("str",))
-    with watching(instrumented, pytestconfig) as watch:
-        assert (instrumented(), watch.sees_test) == ("-1000", False)
+    with watching(instrumented, pytestconfig):
+        assert instrumented() == "-1000"
 
 
 @pytest.mark.unit
@@ -145,7 +159,7 @@ def test_a_warning_still_names_the_line_of_the_test():
         warnings.warn("old", stacklevel=2)
 
     frame = inspect.currentframe()
-    line, call = frame.f_lineno, as_called_from(frame, deprecated)
+    line, call = frame.f_lineno, as_called_from(frame, deprecated, is_async=False)
     with pytest.warns(UserWarning, match="old") as caught:
         call()
     assert (caught[0].filename, caught[0].lineno) == (__file__, line)

@@ -15,7 +15,7 @@ def test_classes_functions_and_coroutines_are_examined(project):
     }
     correct = ("Close", "Withdraw", "open_wallet", "test_drive", "open_later", "OpenLater")
     assert outcome.examined == {*outcome.symptoms(), *(f"POST shop.views.{name}" for name in correct)}
-    assert outcome.report["endpoints"].keys() == outcome.examined
+    assert outcome.report["endpoints"].keys() - outcome.examined == {"function shop.views.context_with_wallet"}
 
     shop.keep_regression_tests(outcome)
     messages, passed = shop.run_regression_tests()
@@ -26,5 +26,4 @@ def test_a_run_with_only_the_views_of_fixtures_says_why_it_has_examined_nothing(
     outcome = project("django_factory").run("-k", "test_a_fixture")
     assert outcome.exit_status != 0
     (error,) = outcome.report["errors"]
-    assert error == "nothing was examined: no writing request could be replayed, for the reasons above"
-    assert "is a view that a fixture or a library calls directly" in " ".join(outcome.summary.split())
+    assert error.startswith("POST shop.views.open_wallet is a view that a fixture or a library calls directly")

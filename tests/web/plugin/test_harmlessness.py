@@ -114,9 +114,9 @@ def test_the_examiner_does_not_wait_for_a_silent_checkpoint(monkeypatch, method)
 def test_a_bug_in_the_recorder_is_reported_and_not_raised(monkeypatch):
     monkeypatch.setattr(traces.RequestTrace, "add", lambda *_, **__: 1 / 0)
     watcher = recorder.Recorder()
-    unit = {"discovered": None, "before_checkpoint": lambda: None}
+    unit = {"kind": None, "discovered": None, "before_checkpoint": lambda: None}
     with watcher.record(SimpleNamespace(**unit, endpoint="POST /a", is_expected_to_write=True, outcome=None)):
-        watcher.trace(None)
+        watcher.trace(SimpleNamespace(sql="", is_set_up=False))
     with watcher.record(SimpleNamespace(**unit)):
         pass
     assert "ZeroDivisionError" in str(watcher.results.endpoints["POST /a"].obstacles)

@@ -39,7 +39,7 @@ def test_only_the_wrong_locks_are_reported(project, server):
         "POST /redis/get-then-set": {"lost-update"},
         "POST /redis/no-timeout": {"broken-from-then-on"},
     }
-    assert outcome.symptoms(harmful=False) == {}
+    assert outcome.symptoms(harmful=False) == {"POST /redis/voucher": {"half-done"}}  # a crash spends it for nothing
     assert list(outcome.report["partly_examined"].values()) == [["POST /upload/staged"]]
     assert outcome.obstacles("POST /upload/staged")[0].startswith("collides with another request in ")
     assert outcome.obstacles("POST /upload/attach")[0].endswith("/earlier, which its test has removed or replaced")

@@ -2,6 +2,8 @@
 
 import pytest
 
+from fencepost.web.recording.unrecorded import UNRECORDED
+
 LOST = "hands work to a thread that a fork of its test lacks (till.views.consume)"
 ENDLESS = "leaves work to a thread that does not finish when it is replayed (till.views.<lambda>.<locals>.<lambda>)"
 
@@ -25,6 +27,7 @@ def test_the_work_of_a_thread_is_examined_or_listed(project):
         "POST /detached/queue": [LOST],
         "POST /detached/simple_queue": [LOST],
         "POST /detached/endless": [ENDLESS],
+        "function till.views.consume": [str(UNRECORDED)],  # no handoff is followed through a `SimpleQueue`
     }
     assert outcome.examined == {*racy, "POST /awaited/correct"}
     lost_updates = [each for each in outcome.report["findings"] if each["symptom"] == "lost-update"]

@@ -222,7 +222,7 @@ def test_the_command_works_from_the_directory_of_the_run(tmp_path):
 
 
 def test_dismissed_outcomes_and_their_rules_are_shown_on_request():
-    endpoint = replace(examined(), dismissals=Counter({Rule.CLEAN_REFUSAL: 2, Rule.SECOND_CLICK: 1}))
+    endpoint = replace(examined(), dismissals=Counter({Rule.CLEAN_REFUSAL: 2, Rule.INCIDENTAL: 1}))
     results = results_of(endpoints={"POST /buy": endpoint})
     assert "dismissed" not in text_of(report_of(results))
     line = f"clean-refusal, {Rule.CLEAN_REFUSAL.description}"

@@ -20,6 +20,7 @@ KINDS = [
 # Beside a healthy endpoint, one is: not examined; partly examined; accepted; in a project that only uses SQLite.
 STATUSES = {
     obstacles.Unsuitable: (0, 0, 0, 0),
+    obstacles.Unrecorded: (2, 0, 0, 2),
     obstacles.NotExamined: (2, 0, 0, 2),
     obstacles.Unstaged: (2, 0, 0, 2),
     obstacles.Blocked: (2, 0, 0, 2),

@@ -143,12 +143,14 @@ def test_partners_are_paired_only_with_affected_requests():
 
 
 @pytest.mark.unit
-def test_a_line_that_saves_a_whole_row_gets_one_pair():
-    saver = member_with("saver", Footprint(written_back={("t", "a"): "line", ("t", "b"): "line"}))
-    others = [member_with(column, Footprint(changed=frozenset({("t", column)}))) for column in "ab"]
-    pool = Pool(None)
-    assert chosen_by(pool, [saver, *others]) == [("a", "saver")]
-    assert not pool.left_out
+def test_a_line_that_saves_a_whole_row_meets_each_writer_that_the_budget_allows():
+    def members():
+        saver = member_with("saver", Footprint(written_back={("t", "a"): "line", ("t", "b"): "line"}))
+        return [saver, *(member_with(column, Footprint(changed=frozenset({("t", column)}))) for column in "ab")]
+
+    assert chosen_by(Pool(None), members()) == [("a", "saver"), ("b", "saver")]
+    pool = Pool(1)
+    assert (chosen_by(pool, members()), pool.left_out) == ([("a", "saver")], {("b", "saver")})
 
 
 @pytest.mark.unit

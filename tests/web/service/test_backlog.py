@@ -63,7 +63,7 @@ def obstacles(results):
 
 def test_each_request_has_a_stage_before_any_has_two_and_fixtures_come_last():
     backlog = Backlog(Options())
-    submit(backlog, "fixture", is_of_fixture=True)
+    submit(backlog, "fixture", is_set_up=True)
     submit(backlog, "pair", "a")
     submit(backlog, "a")
     submit(backlog, "b")

@@ -1,50 +1,104 @@
 """A function that a test calls directly is left to its callers."""
 
-from types import SimpleNamespace
 from unittest import mock
 
 import pytest
 
+from fencepost.findings.kinds import Symptom
+from fencepost.program.call_sites import CallSite
+from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.findings import Scenario
+from fencepost.web.data.jobs import IsWanted, Job
+from fencepost.web.data.obstacles import Blocked
 from fencepost.web.data.recordings import RecordedUnit
-from fencepost.web.data.results import EndpointResult, Results
+from fencepost.web.data.results import EndpointResult
+from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import FunctionName
+from fencepost.web.data.writes import DirectCall, ExaminedRun, ExaminedWrite, Protection, Use
 from fencepost.web.recording.candidates import Candidate, submit_new
+from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.service.callers import leave_to_callers
+from tests.web.reporting.samples import race, results_of
+
+NONE, POSSIBLE, CERTAIN = Protection
+
+
+def write(functions, table="t"):
+    """Return a write through functions with names of one letter, the innermost first."""
+    return Use(Verb.UPDATE, table, tuple(CallSite("app.py", 1, name) for name in functions))
+
+
+def run(functions, protection, *, commits=(1,)):
+    """Return the run of the last function, with a write to ``t`` and perhaps one to ``u``. An ``R`` is a request."""
+    writes = [
+        ExaminedWrite(write(functions, table), protection, time) for table, time in zip("tu", commits, strict=False)
+    ]
+    return ExaminedRun(functions[-1], is_discovered=functions[-1] != "R", writes=writes)
+
+
+def rule_after(runs, tables="t", **changes):
+    calls = [DirectCall("f", frozenset(write("f", table) for table in tables))]
+    results = results_of(race(direct_calls=calls, **changes), examined_runs=runs)
+    leave_to_callers(results)
+    (rule,) = [*(finding.rule for finding in results.findings), *results.endpoint("POST /buy").dismissals]
+    return rule
 
 
 @pytest.mark.unit
 @pytest.mark.parametrize(
-    ("calls", "found", "kept"),
+    ("runs", "rule"),
     [
-        pytest.param("", "f", "f", id="no caller"),
-        pytest.param("ff", "f", "f", id="itself"),
-        pytest.param("gf", "f fg fh", "", id="a safe caller, also in pairs"),
-        pytest.param("gf", "f g", "f g", id="an unsafe caller"),
-        pytest.param("gf fg", "f g", "f g", id="each other"),
-        pytest.param("gf hf", "f h", "h", id="one of each"),
-        pytest.param("hg hf gf", "f g", "", id="a lock further out"),
+        pytest.param([], Rule.HARM, id="no caller"),
+        pytest.param([run("f", CERTAIN)], Rule.HARM, id="itself"),
+        pytest.param([run("gR", CERTAIN)], Rule.HARM, id="other writes"),
+        pytest.param([run("fR", CERTAIN)], Rule.SAFE_CALLER, id="a safe caller"),
+        pytest.param([run("fR", POSSIBLE)], Rule.CALLER, id="a doubtful caller"),
+        pytest.param([run("fR", NONE)], Rule.HARM, id="an unsafe caller"),
+        pytest.param([run("fg", CERTAIN), run("fh", NONE)], Rule.HARM, id="one of each"),
+        pytest.param([run("fg", NONE), run("fgh", CERTAIN)], Rule.SAFE_CALLER, id="a lock further out"),
     ],
 )
-def test_a_caller_vouches_only_if_it_has_passed(calls, found, kept):
-    functions = {name: FunctionName("app.py", name) for name in "fgh"}
-    results = Results(
-        endpoints={name: EndpointResult(examined_requests=1, discovered=each) for name, each in functions.items()},
-        calls={(caller, functions[callee]) for caller, callee in calls.split()},
-        findings=[
-            SimpleNamespace(endpoints=names, subject="t", scenario=Scenario.PAIR, is_harmful=True)
-            for names in found.split()
-        ],
-    )
+def test_callers_vouch_for_a_race_only_as_far_as_all_of_them_protect_its_writes(runs, rule):
+    assert rule_after(runs) is rule
+
+
+@pytest.mark.unit
+def test_a_lock_is_no_proof_against_another_endpoint_and_an_exception_may_be_caught():
+    assert rule_after([run("fR", CERTAIN)], scenario=Scenario.PAIR) is Rule.CALLER
+    assert rule_after([run("fR", NONE)], is_exception=True) is Rule.CALLER
+    assert rule_after([], is_exception=True) is Rule.HARM
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(
+    ("commits", "symptom", "rule"),
+    [
+        ((1, 1), Symptom.HALF_DONE, Rule.SAFE_CALLER),
+        ((1, 1), Symptom.EFFECT_TWICE, Rule.CALLER),
+        ((1, 2), Symptom.HALF_DONE, Rule.CALLER),
+        ((1,), Symptom.HALF_DONE, Rule.HARM),
+    ],
+)
+def test_a_caller_vouches_for_a_crash_with_one_transaction_around_all_writes(commits, symptom, rule):
+    runs = [run("fR", NONE, commits=commits)]
+    assert rule_after(runs, "tu", scenario=Scenario.CRASH, symptom=symptom) is rule
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(("tables", "is_listed"), [("t", False), ("tu", True)])
+def test_a_function_that_cannot_be_replayed_is_listed_unless_a_caller_has_made_all_of_its_writes(tables, is_listed):
+    missed = {write("f", table) for table in tables}
+    function = EndpointResult(1, obstacles=[Blocked("")], discovered=FunctionName("app.py", "f"), missed_writes=missed)
+    results = results_of(endpoints={"f": function}, examined_runs=[run("fR", NONE)])
     leave_to_callers(results)
-    assert [finding.endpoints for finding in results.findings] == kept.split()
+    assert ("f" in results.endpoints) is is_listed
 
 
 @pytest.mark.unit
 @pytest.mark.parametrize("is_discovered", [False, True])
 def test_a_function_that_no_edit_affects_is_no_partner(is_discovered):
     recording = RecordedUnit(endpoint="f", test="t", code="", orm=None, snapshot=None, is_discovered=is_discovered)
-    candidate = Candidate(recording, frozenset("w"), None, mock.Mock(), is_of_fixture=False, is_repeat=False)
-    service = mock.Mock()
+    candidate = Candidate(recording, frozenset("w"), RequestTrace(), mock.Mock(), is_set_up=False, is_repeat=False)
+    service = mock.Mock(**{"ask.side_effect": lambda message, *_: isinstance(message, IsWanted)})
     submit_new([candidate], service, with_surveys=False, is_affected=False)
-    assert service.ask.called is not is_discovered
+    assert any(isinstance(call.args[0], Job) for call in service.ask.call_args_list) is not is_discovered

@@ -29,6 +29,7 @@ def rules_of(outcome, scenario="double_submit"):
 def test_what_a_view_does_decides_the_rank(project):
     outcome = project("django_refusals").run("-v")
     assert rules_of(outcome) == {
+        "DELETE /discard": ("accepted-twice", "repeated-delete"),
         "POST /activate": ("accepted-twice", "no-evidence"),
         "POST /cool_down": ("accepted-twice", "harm"),
         "POST /count_scan": ("lost-update", "harm"),
@@ -47,8 +48,7 @@ def test_what_a_view_does_decides_the_rank(project):
         "POST /record_in_trail": ("leftovers", "no-evidence"),
     }
     assert len(outcome.examined) == 15
-    assert list(outcome.report["dismissed"]["repeated-delete"]) == ["DELETE /discard"]
-    assert f"repeated-delete, {Rule.REPEATED_DELETE.description}: DELETE /discard" in outcome.output
+    assert outcome.report["dismissed"] == {}
 
 
 @pytest.mark.slow

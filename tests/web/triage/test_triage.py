@@ -35,13 +35,20 @@ def test_harm_is_told_from_noise(project):
         "POST /harmful/refund": {"applied-twice"},
         "POST /harmful/sign_in": {"accepted-twice"},
     }
-    assert outcome.symptoms(harmful=False) == {
-        "POST /harmless/append": {"not-serializable"},
-        "POST /harmless/rename": {"accepted-twice", "half-done"},
-        "POST /harmless/view": {"lost-update"},
+    notes = [each for each in outcome.report["findings"] if not each["harmful"]]
+    assert {each["subject"] for each in notes if each["rule"] == "first-use"} == {"club_sitesettings"}
+    assert {(each["endpoints"][0], each["symptom"]) for each in notes if each["rule"] != "first-use"} == {
+        ("POST /harmless/append", "not-serializable"),
+        ("POST /harmless/rename", "accepted-twice"),
+        ("POST /harmless/rename", "half-done"),
+        ("POST /harmless/sign_in", "accepted-twice"),
+        ("POST /harmless/toggle", "lost-update"),
+        ("POST /harmless/view", "lost-update"),
     }
     assert len(outcome.examined) == 17
-    findings = {(each["endpoints"][0], each["scenario"]): each for each in outcome.report["findings"]}
+    findings = {
+        (each["endpoints"][0], each["scenario"]): each for each in outcome.report["findings"] if each["harmful"]
+    }
     assert ("POST /harmful/refund", "crash") in findings
     stuck = findings["POST /harmful/export", "crash"]
     assert stuck["key"]["subject"] == "club_export"
@@ -57,6 +64,7 @@ def test_the_rank_follows_the_consequence(project):
         assert finding["harmful"] == bool(finding["evidence"])
         found.setdefault(finding["endpoints"][-1], set()).add((finding["symptom"], finding["evidence"]))
     assert found == {
+        "POST /correct/gives_way": {("accepted-twice", None)},
         "POST /minor/trail": {("duplicate-rows", None), ("half-done", None)},
         "POST /minor/trail_that_is_read": {("duplicate-rows", None), ("half-done", None)},
         "POST /serious/trail_that_is_checked": {("duplicate-rows", "double-gain")},
@@ -90,7 +98,6 @@ def test_the_rank_follows_the_consequence(project):
     assert "add a constraint" in errors["POST /serious/upsert", "double_submit"]["help"]
     assert errors["POST /serious/ledger", "crash"]["location"]["function"] == "release"
     assert errors["POST /serious/gain_after_visit", "double_submit"]["key"]["subject"] == "studio_review"
-    assert list(report["dismissed"]["no-gain"]) == ["POST /correct/gives_way"]
     assert all(finding["regression_test"] for finding in errors.values())
 
 
@@ -150,7 +157,8 @@ def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
 
 @pytest.mark.integration
 def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
-    (finding,) = project("django_triage").run("test_tab.py::test_printing").report["findings"]
+    findings = project("django_triage").run("test_tab.py::test_printing").report["findings"]
+    (finding,) = [each for each in findings if each["harmful"]]
     assert "an update of club_member.balance is lost" in finding["message"]
     assert "reads club_member" in finding["notes"][0]
 

@@ -2,6 +2,7 @@
 
 import importlib
 import sys
+from collections.abc import Collection
 from typing import Any
 
 from fencepost.base.private import Library
@@ -104,11 +105,28 @@ def forget_results(query_set: Any) -> None:
     query_set._prefetch_done = False
 
 
-def is_in_own_transaction() -> bool:
-    """Return whether this thread is within an ``atomic`` block other than those that isolate a ``TestCase``."""
+def stored_values(instance: Any, names: Collection[str]) -> dict[str, Any] | None:
+    """Return these fields of the row of an instance, or None if there is no such row.
+
+    This uses no manager and no ``QuerySet``. A manager might hide the row, and a test might have mocked either.
+    """
+    query = django_module("db.models.sql").Query(type(instance))
+    query.add_q(django_module("db.models").Q(pk=instance.pk))
+    query.clear_ordering(force=True)
+    query.set_values(list(names))
+    rows = list(query.get_compiler(using=instance._state.db or "default").results_iter())
+    return dict(zip(names, rows[0], strict=True)) if rows else None
+
+
+def atomic_blocks() -> list[Any]:
+    """Return the ``atomic`` blocks that this thread is within."""
     database = sys.modules.get("django.db")
     connection = existing_connection(database.connections, "default") if database else None
-    return any(not DJANGO.get(block, "_from_testcase") for block in getattr(connection, "atomic_blocks", ()))
+    return list(getattr(connection, "atomic_blocks", ()))
+
+
+def isolates_test(block: Any) -> bool:
+    return bool(DJANGO.get(block, "_from_testcase"))
 
 
 def forget_sync_thread() -> None:

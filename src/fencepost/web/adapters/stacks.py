@@ -46,7 +46,7 @@ def request_stack() -> CallStack:
     """Return the call sites between the start of the current request and the caller."""
     sites: list[CallSite] = []
     callee = None
-    for frame in _frames():
+    for frame in calling_frames():
         path = frame.f_globals.get("__file__")
         if path in _irrelevant_paths:
             callee = None
@@ -99,7 +99,7 @@ def passing_to_threads(variable: ContextVar[Any], compute: Callable[[], object])
     return patched(adapters, "__call__", passing)
 
 
-def _frames() -> Iterator[FrameType]:
+def calling_frames() -> Iterator[FrameType]:
     """Yield the frames of the caller, and then those of its parent greenlets.
 
     SQLAlchemy runs the statements of a coroutine in a greenlet, whose frames do not lead to that coroutine.

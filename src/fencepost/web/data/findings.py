@@ -8,7 +8,8 @@ from fencepost.findings.diagnostics import Diagnostic, Entry, Location
 from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Refusal, Schedule
 from fencepost.web.data.edits import Remedy
-from fencepost.web.data.rules import Evidence, Rank, Rule
+from fencepost.web.data.rules import EXCUSES, Evidence, Rank, Rule
+from fencepost.web.data.writes import DirectCall
 
 
 class Scenario(Enum):
@@ -64,6 +65,7 @@ class Finding:
     """The notes that ask for no action, which the default output leaves out."""
     schedule: Schedule
     former: Sequence[FormerIdentity] = ()
+    direct_calls: Sequence[DirectCall] = ()
     contention: str = ""
     """How the rows of the test were changed to make the requests compete: ``two users with t.stock set to 1``."""
     regression_test: str = ""
@@ -86,7 +88,7 @@ class Finding:
     def is_listed(self) -> bool:
         """Whether it gets a line in the default output even as a note."""
         is_conspicuous = self.symptom.is_harmful or self.is_exception or self.symptom is Symptom.DUPLICATE_ROWS
-        return self.evidence is not None or (is_conspicuous and self.rule is not Rule.LOG)
+        return self.evidence is not None or (is_conspicuous and self.rule not in {Rule.LOG, *EXCUSES})
 
     @property
     def is_harmful(self) -> bool:

@@ -5,7 +5,15 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from fencepost.web.data.footprints import Footprint
-from fencepost.web.data.obstacles import Aborted, FailsAlone, InternalFailure, NotExamined, Unstaged, Unsuitable
+from fencepost.web.data.obstacles import (
+    Aborted,
+    FailsAlone,
+    InternalFailure,
+    NotExamined,
+    Tolerance,
+    Unstaged,
+    Unsuitable,
+)
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, Results, pair_of
 from fencepost.web.data.trials import Conduct, Trial
@@ -14,8 +22,8 @@ from fencepost.web.data.units import Intent
 Features = frozenset[Hashable]
 """The coverage of a job.
 
-As in a fuzzer, a *feature* is one element of coverage: a line that reads or writes a table, an endpoint with the tables
-that it writes, or a pair of endpoints. A job is worth examining if it has a feature that no earlier job had.
+As in a fuzzer, a *feature* is one element of coverage: a line that reads or writes a table, the path of a request
+through such lines, or a pair of endpoints. A job is worth examining if it has a feature that no earlier job had.
 """
 
 
@@ -50,7 +58,10 @@ class Job:
     followers: Sequence[RecordedUnit] = ()
     """The later requests that may show harm; see ``scenarios/followers.py``. Their channels come last."""
     features: Features
-    is_of_fixture: bool = False
+    is_set_up: bool = False
+    """Whether a fixture has made the request, or it only arranges its test."""
+    is_variant: bool = False
+    """Whether earlier requests have had all of its lines. They represent it in the pool, which it must not flood."""
     is_other_payload: bool = False
     """Whether the request does nothing new at its endpoint, but may change other columns."""
     is_from_pool: bool = False
@@ -77,7 +88,7 @@ class Job:
 
     @property
     def joins_pool(self) -> bool:
-        return not self.is_pair and not self.is_of_fixture and self.requests[0].intent is not Intent.READ
+        return not (self.is_pair or self.is_set_up or self.is_variant) and self.requests[0].intent is not Intent.READ
 
     @property
     def is_optional(self) -> bool:
@@ -221,6 +232,9 @@ class JobState:
             kind = type(obstacle) if may_fail_run else Unsuitable
             obstacle = kind(f"was not raced against {others[0].endpoint}, because {reason}")
         if not is_only_counted:
-            self.results.endpoint(first.endpoint).add_obstacle(obstacle)
+            endpoint = self.results.endpoint(first.endpoint)
+            endpoint.add_obstacle(obstacle)
+            if obstacle.tolerance is not Tolerance.ALWAYS:
+                endpoint.missed_writes |= first.writes
             self.results.attribute_to(first.test)
         self.is_finished = True

@@ -12,7 +12,7 @@ class Tolerance(Enum):
 
     ALWAYS = auto()
     IF_EXAMINED = auto()
-    """The endpoint was examined in another scenario or with another request, or the user has accepted the obstacle."""
+    """The same writes were examined in another scenario or request, or the user has accepted the obstacle."""
     IF_ACCEPTED = auto()
     NEVER = auto()
 
@@ -30,6 +30,14 @@ class Unsuitable(NotExamined):
     """There is nothing to replay, or no need to. Unlike any other obstacle, this is no failure of a replay."""
 
     tolerance = Tolerance.ALWAYS
+
+
+class Unrecorded(Unsuitable):
+    """A unit has written in its test, but no checkpoint was kept from which to replay that."""
+
+    code = "unrecorded"
+    tolerance = Tolerance.IF_EXAMINED
+    remedy = ""  # if there is one, the message has it
 
 
 class Unreached(Unsuitable):

@@ -12,7 +12,8 @@ PROJECT_DIRECTORY = os.path.abspath(os.curdir)
 """Where pytest has started. It is read when the plugin is imported, since a test may change the working directory."""
 
 _TEST_FILE = re.compile(r"(^|/)(tests?/|(conftest|tests|test_\w*|\w*_test)\.py$)")
-_SET_UP_FILE = re.compile(r"(^|/)(\w*factories|fixtures|testing|test_?utils|test_?helpers|migrations)(/|\.py$)")
+_SET_UP_FILE = re.compile(r"(^|/)(\w*factories|fixtures|testing|test_?utils|test_?helpers)(/|\.py$)")
+_MIGRATION_FILE = re.compile(r"(^|/)migrations(/|\.py$)")
 
 
 @functools.cache
@@ -33,6 +34,11 @@ def is_test_file(path: str) -> bool:
 def is_set_up_file(path: str) -> bool:
     """Return whether a file is named like one that only prepares a database, although it may be shipped."""
     return bool(_SET_UP_FILE.search(_name_of(path)))
+
+
+@functools.cache
+def is_migration_file(path: str) -> bool:
+    return bool(_MIGRATION_FILE.search(_name_of(path)))
 
 
 def _name_of(path: str) -> str:

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from fencepost.storage.sql.effects import Isolation
 from fencepost.web.data.schemas import PostgresSchema, Schema
 from fencepost.web.data.units import Delivery, Intent, UnitKind, Words
+from fencepost.web.data.writes import Use
 
 CLIENT_PACKAGES = ("redis", "valkey")
 
@@ -106,7 +107,14 @@ class RecordedUnit:
     """The keys that it has used on a real server. A checkpoint has those of fakeredis in its own memory."""
     invariants: tuple[str, ...] = ()
     """The names of the invariants that apply to its test."""
+    writes: frozenset[Use] = frozenset()
+    time: float = 0.0
+    """What the clock of the test read when it began, in seconds since the epoch."""
     is_discovered: bool = False
+    is_arrangement: bool = False
+    """Whether it is a discovered function that seems only to prepare the rows of its test."""
+    is_model_override: bool = False
+    """Whether it is a discovered ``save`` or ``delete`` of a model."""
     is_partner: bool = False
     """Whether ``--fencepost-changed`` leaves it out, except from pairs with the units that an edit affects."""
 

@@ -12,6 +12,7 @@ from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.trials import Bug
 from fencepost.web.data.units import FunctionName
+from fencepost.web.data.writes import ExaminedRun, Use
 
 
 @dataclass(frozen=True)
@@ -65,6 +66,11 @@ class EndpointResult:
     """A test in which it has met an obstacle."""
     discovered: FunctionName | None = None
     """Its function, if it is an endpoint only because a test calls that."""
+    tested_writes: set[Use] = field(default_factory=set)
+    """The writes of that function in the calls that do more than to arrange their tests."""
+    missed_writes: set[Use] = field(default_factory=set)
+    """The writes of the requests that an obstacle has kept from being examined."""
+    examined_writes: set[Use] = field(default_factory=set)
 
     @property
     def is_examined(self) -> bool:
@@ -74,10 +80,13 @@ class EndpointResult:
     def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
         """Return the obstacles that keep a run from passing, as long as the user has not accepted them.
 
-        Production may never call a discovered function as its test does, so it need not be examined.
+        A call that only arranges its test could have had only notes, so it need not be examined.
         """
-        is_enough = self.is_examined or self.discovered is not None
-        tolerated = {Tolerance.ALWAYS, Tolerance.IF_EXAMINED} if is_enough else {Tolerance.ALWAYS}
+        gaps = self.missed_writes - self.examined_writes
+        has_gaps = bool(gaps & self.tested_writes) if self.discovered else bool(gaps) or not self.is_examined
+        tolerated = {Tolerance.ALWAYS} if has_gaps else {Tolerance.ALWAYS, Tolerance.IF_EXAMINED}
+        if self.discovered and not self.tested_writes:
+            tolerated.add(Tolerance.IF_ACCEPTED)
         blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
         return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
 
@@ -90,6 +99,9 @@ class EndpointResult:
         self.dismissals += other.dismissals
         self.test_to_accept = self.test_to_accept or other.test_to_accept
         self.discovered = self.discovered or other.discovered
+        self.tested_writes |= other.tested_writes
+        self.missed_writes |= other.missed_writes
+        self.examined_writes |= other.examined_writes
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)
 
@@ -212,10 +224,7 @@ class Results:
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """The invariants that fail for some request even without a race or a crash, each with an example."""
-    reached: set[FunctionName] = field(default_factory=set)
-    """The functions through which a unit has written that was not discovered."""
-    calls: set[tuple[str, FunctionName]] = field(default_factory=set)
-    """The discovered endpoints, each with a function through which it has written."""
+    examined_runs: list[ExaminedRun] = field(default_factory=list)
 
     @property
     def is_complete(self) -> bool:
@@ -227,13 +236,6 @@ class Results:
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
-
-    def remove_endpoint(self, name: str) -> None:
-        del self.endpoints[name]
-        self.findings = [finding for finding in self.findings if name not in finding.endpoints]
-        self.pairs.raced = {pair for pair in self.pairs.raced if name not in pair}
-        self.pairs.unstaged = {pair: why for pair, why in self.pairs.unstaged.items() if name not in pair}
-        self.pairs.left_out = {pair for pair in self.pairs.left_out if name not in pair}
 
     def attribute_to(self, test: str) -> None:
         """Take note that these are the results of one test."""
@@ -253,8 +255,7 @@ class Results:
         self.has_deselected_tests |= other.has_deselected_tests
         self.has_failed_tests |= other.has_failed_tests
         self.excluded |= other.excluded
-        self.reached |= other.reached
-        self.calls |= other.calls
+        self.examined_runs += other.examined_runs
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)
         self.fixes = Fixes({**self.fixes.found, **other.fixes.found}, {**self.fixes.rejected, **other.fixes.rejected})

@@ -35,7 +35,7 @@ class Rank(IntEnum):
     NOTE = auto()
     """It is explained with ``-v``, and fails the run with ``--fencepost-strict``."""
     DISMISSED = auto()
-    """It is only counted."""
+    """It is only counted. That takes a proof or the word of the user, and never a guess."""
 
 
 class Rule(Enum):
@@ -50,21 +50,27 @@ class Rule(Enum):
     REPAIRED = Rank.NOTE, "a retry or a later request repairs the outcome"
     MOCKED_LOCK = Rank.NOTE, "the test has mocked a lock, which may prevent the race in production"
     LOWERED = Rank.NOTE, "fencepost_notes lists the symptom"
+    UNCONFIRMED = Rank.NOTE, "the schedule does not do the same harm when it is run again"
+
+    MOCKED_EFFECT = Rank.NOTE, "a mock is only named like an effect; if it is one, list it in fencepost_effects"
+    SHARED_KEY = Rank.NOTE, "each user holds a lock, and the race assumes that two users can send the same new key"
+    ARRANGEMENT = Rank.NOTE, "the test seems to call the function only to prepare its rows"
+    CALLER = Rank.NOTE, "a caller of the function was examined on the same writes, and may protect them"
+    FIRST_USE = Rank.NOTE, "the race is for a row that is created on first use, which may exist in production"
+
+    NO_GAIN = Rank.NOTE, "both are answered as a success, but one has noticed the other and skips its writes"
+    SECOND_CLICK = Rank.NOTE, "the second of two identical requests has no effect, and no number or date is wrong"
+    REPEATED_DELETE = Rank.NOTE, "two DELETE requests both succeed, and leave the rows of a serial run"
+    SHARED_SESSION = Rank.NOTE, "only the session that two clicks share would have stopped the second one"
+    ATOMIC_CRASH = Rank.NOTE, "a crash leaves all of the rows or none, although the retry then ends differently"
+    FAILED_LOGIN = Rank.NOTE, "a login crashes after it has changed a row, as to use up its code"
+    REQUEUED = Rank.NOTE, "a retry queues a task again, or resends a mail, although nothing was rolled back"
 
     DECLARED = Rank.DISMISSED, "only what fencepost_logs or fencepost_statistics declares is incorrect"
-    CLEAN_REFUSAL = Rank.DISMISSED, "a request is refused because of the other one, and leaves nothing behind"
-    NO_GAIN = Rank.DISMISSED, "both are answered as a success, but one has noticed the other and skips its writes"
-    SECOND_CLICK = Rank.DISMISSED, "the second of two identical requests has no effect, and no number is miscounted"
-    REPEATED_DELETE = Rank.DISMISSED, "two DELETE requests both succeed, and leave the rows of a serial run"
-    SHARED_SESSION = Rank.DISMISSED, "only the session that two clicks share would have stopped the second one"
-    INCIDENTAL = Rank.DISMISSED, "only sessions, generated ids or the exact values of times differ"
-    ATOMIC_CRASH = Rank.DISMISSED, "a crash leaves all of the rows or none, although the retry then ends differently"
-    FAILED_LOGIN = Rank.DISMISSED, "a login crashes after it has used up its code, so the user starts over"
-    REQUEUED = Rank.DISMISSED, "a retry queues a task again, or resends a mail, although nothing was rolled back"
-    LIMIT_HELD = Rank.DISMISSED, "a limit that Fencepost has lowered holds, and only the refused request is miscounted"
-    SAME_CAUSE = Rank.DISMISSED, "another race of the same request already has a finding with the same cause"
-    SAFE_CALLER = Rank.DISMISSED, "a test calls the function directly, but a caller of it passes the same scenarios"
-    UNCONFIRMED = Rank.DISMISSED, "the schedule does not do the same harm when it is run again"
+    CLEAN_REFUSAL = Rank.DISMISSED, "a request is told that it was refused, and leaves nothing behind"
+    INCIDENTAL = Rank.DISMISSED, "a serial run has the same responses and rows, but for sessions, new ids and the clock"
+    SAME_CAUSE = Rank.DISMISSED, "another race of the request has a finding with the same symptom in the same columns"
+    SAFE_CALLER = Rank.DISMISSED, "each caller of the function makes the same writes under a lock or in a transaction"
 
     def __init__(self, rank: Rank, description: str) -> None:
         self.rank = rank
@@ -74,6 +80,20 @@ class Rule(Enum):
     def code(self) -> str:
         """The name in reports. These are public."""
         return _code_of(self)
+
+
+EXCUSES = frozenset(
+    {
+        Rule.NO_GAIN,
+        Rule.SECOND_CLICK,
+        Rule.REPEATED_DELETE,
+        Rule.SHARED_SESSION,
+        Rule.ATOMIC_CRASH,
+        Rule.FAILED_LOGIN,
+        Rule.REQUEUED,
+    }
+)
+"""The rules for outcomes that correct code often has. Their notes rank below all others."""
 
 
 def _code_of(member: Enum) -> str:

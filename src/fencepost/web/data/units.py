@@ -184,6 +184,8 @@ class Production:
     """Commits a session that the test has injected in place of the dependency that would commit."""
     broker: Broker | None = None
     new_session: Callable[..., Any] | None = None
+    needs_transaction: bool = False
+    """Whether a function fails without a transaction, so that each of its callers must have one."""
 
 
 class Unit(Protocol):

@@ -21,7 +21,7 @@ A much longer delay could let a one-time code expire.
 
 def note_conduct(conduct: Conduct, key: tuple[Scenario, str], testbed: Testbed, parts: Sequence[ActorPart]) -> None:
     """Add the serial orders of a scenario. They get a testbed of their own, so that they change no finding."""
-    own = Testbed(testbed.seed, testbed.rows, testbed.declarations)
+    own = Testbed(testbed.seed, testbed.rows, testbed.declarations, compares_dates=False)
     with own.ignoring_obstacle(parts):
         orders = dict.fromkeys([tuple(parts), tuple(reversed(parts))])
         runs = [testbed.run(*order) for order in orders]

@@ -20,6 +20,7 @@ from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
+from fencepost.web.data.rules import Rule
 from fencepost.web.data.trials import Conduct
 from fencepost.web.data.units import Retry
 from fencepost.web.examiner.conduct import note_conduct
@@ -29,6 +30,7 @@ from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import (
     omission_of,
     resuming,
+    testbed_with,
     usual_testbed,
     wrong_types_of,
 )
@@ -48,6 +50,7 @@ from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_e
 from fencepost.web.scenarios.followers import Followers
 from fencepost.web.scenarios.pairs.staging import staged
 from fencepost.web.scenarios.pairs.survey import footprint_of
+from fencepost.web.scenarios.protection import examined_run
 from fencepost.web.scenarios.races import HarmfulRace, RequestRace
 from fencepost.web.scenarios.readers import Reader
 from fencepost.web.scenarios.rivals.contentions import Contention, UnfitContention, prepared_contention
@@ -83,6 +86,7 @@ class Examination:
         race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
+            self._results.examined_runs.append(examined_run(once, recording))
             self.footprint = footprint_of(once)
             self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
             if delivery.may_overlap:
@@ -92,6 +96,7 @@ class Examination:
                 result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
                 self._calibrate(testbed, part, once)
         result.examined_requests += 1
+        result.examined_writes |= recording.writes
         yield
 
         with resuming(self._copy, testbed):
@@ -101,6 +106,11 @@ class Examination:
             self._crash(testbed, part, once, race.baseline.serial[0] if race else testbed.run(part, part))
             for task in early_tasks(once):
                 self._start_early(part, once, task)
+
+        if race is not None and testbed.rows is not recording.snapshot.tables:
+            yield
+            with self._noting_obstacle(part):
+                self._race_for_first_use(part, race)
 
         if race is None or not recording.kind.has_caller:  # nobody competes with a task for the last item
             return
@@ -115,6 +125,8 @@ class Examination:
     def survey(self, replayer: Replayer) -> Footprint:
         with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (testbed, once):
             self._note_conduct(testbed, [ActorPart(replayer)], Scenario.DOUBLE_SUBMIT)
+            if replayer.recording.is_partner:  # it must still vouch for a function whose test has changed
+                self._results.examined_runs.append(examined_run(once, replayer.recording))
             return footprint_of(once)
 
     def examine_pair(self, first: Replayer, second: Replayer) -> None:
@@ -163,6 +175,9 @@ class Examination:
         for name in once.results[0].mocked_locks:
             caveat = f"a test has mocked the lock {name}, so the races behind it are only notes; let it use a real one"
             self._results.caveats.add(caveat)
+        if part.replayer.needs_transaction:
+            endpoint = part.replayer.recording.endpoint
+            self._results.caveats.add(f"{endpoint} fails without a transaction, so it was given one, as in its test")
         if omission := omission_of(once, part):
             self._add_obstacle(part, omission)
         if wrong_types := wrong_types_of(once, self._copy):
@@ -195,6 +210,15 @@ class Examination:
     def _add_obstacle(self, part: ActorPart, obstacle: NotExamined) -> None:
         self._result_of(part).add_obstacle(obstacle)
         self._results.attribute_to(part.replayer.recording.test)
+
+    def _race_for_first_use(self, part: ActorPart, usual: RequestRace) -> None:
+        """Race without the rows that ``usual_testbed`` has added, in case production lacks them, too."""
+        with testbed_with(self._copy, part.replayer.recording.snapshot.tables, self._options.declarations) as testbed:
+            once = testbed.run(part)
+            found = self._explore(self._race(testbed, [part, part], [once, once], usual.scenario), part)
+            new = [race for race in found if not any(known.harm.covers(race.harm) for known in usual.found)]
+            notes = [replace(race, harm=replace(race.harm, rule=Rule.FIRST_USE)) for race in new]
+            self._report(notes, usual.scenario, Participants([part, part], part.replayer))
 
     def _compete(self, part: ActorPart, contention: Contention, worklist: Worklist) -> None:
         """Let two users make the request, or let there be enough for only one request."""

@@ -6,16 +6,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from fencepost.base.values import TIMESTAMP
-from fencepost.races.normalization import MaskedRow, State
+from fencepost.races.normalization import State
 from fencepost.storage.sql.catalog import Catalog, Comparison, Table
 from fencepost.web.data.recordings import SESSION_TABLES
 
 TIME = "<time>"
 NULL = "NULL"
 NUMBER = re.compile(r"-?\d+(\.\d+)?")
+DATE = re.compile(r"\d{4}-\d\d-\d\d( \d\d:\d\d:\d\d)?")
+"""A day, or a time that does not simply come from the clock; see ``dates.py``."""
 
-_TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
 _RANDOM = re.compile(r"<new>|<volatile>")
 _PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
 _STRING = re.compile(r"'(?:[^']|'')*'")
@@ -53,7 +53,7 @@ class Change:
     @property
     def name(self) -> str:
         """Its ``table.column``, or the table of a whole row. The keys within JSON are data, and are left out."""
-        column = _PATH_IN_COLUMN.sub("", self.column)
+        column = column_of(self.column)
         return f"{self.table}.{column}" if column else self.table
 
     @property
@@ -63,6 +63,15 @@ class Change:
     @property
     def is_numeric(self) -> bool:
         return self.verb is ChangeType.UPDATE and not self.is_reference and bool(NUMBER.fullmatch(self.after))
+
+    @property
+    def is_date(self) -> bool:
+        return self.verb is ChangeType.UPDATE and bool(DATE.fullmatch(self.after))
+
+    @property
+    def is_quantity(self) -> bool:
+        """Whether the new value is one to which code may add."""
+        return self.is_numeric or self.is_date
 
     @property
     def is_timestamp(self) -> bool:
@@ -78,11 +87,11 @@ Changes = Counter[Change]
 
 
 def changes_of(state: State, catalog: Catalog) -> Changes:
-    """Return the changes that lead to a state. A time counts only by whether it is set."""
+    """Return the changes that lead to a state. A time from the clock counts only by whether it is set."""
     changes: Changes = Counter()
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
-        added = [cells_of(row) for row in state.added.elements() if row.table == name]
-        removed = [cells_of(row) for row in state.removed.elements() if row.table == name]
+        added = [dict(row.cells) for row in state.added.elements() if row.table == name]
+        removed = [dict(row.cells) for row in state.removed.elements() if row.table == name]
         changes.update(_table_changes(name, catalog.tables[name], added, removed))
     return changes
 
@@ -117,8 +126,9 @@ def name_of_row(cells: Mapping[str, str], key: Iterable[str]) -> str:
     return _describe((column, cells.get(column, "")) for column in key)
 
 
-def cells_of(row: MaskedRow) -> dict[str, str]:
-    return {path: _TIME.sub(TIME, text) for path, text in row.cells}
+def column_of(path: str) -> str:
+    """Return ``settings`` for ``settings.theme``, which is a part of the JSON in that column."""
+    return _PATH_IN_COLUMN.sub("", path)
 
 
 def row_key(table: Table) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from fencepost.storage.sql.catalog import Table
 from fencepost.web.data.obstacles import FailsAlone, Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.data.options import Declarations
 from fencepost.web.data.recordings import TableRows
+from fencepost.web.data.units import UnitKind
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import inserted_tables
 from fencepost.web.execution.database.copies import Copy
@@ -40,9 +41,11 @@ def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> It
     """Yield a testbed with the rows of the test and those that are created on first use, and a run of the request."""
     rows = part.replayer.recording.snapshot.tables
     with testbed_with(copy, rows, declarations) as testbed:
+        _note_need_for_transaction(testbed, part)
         once = testbed.run(part)
         if obstacle := obstacle_of(once, part):
             raise wrong_types_of(once, copy) or obstacle
+        testbed.look_for_dates(part)
         guesses = _first_use_guesses(once, part)
         if not guesses:
             yield testbed, once
@@ -53,17 +56,32 @@ def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> It
             with contextlib.suppress(NotExamined):  # the rows may lead the request elsewhere
                 with_singletons = testbed.run(part)
             if with_singletons and _does_the_same(once, with_singletons, singletons):
+                testbed.look_for_dates(part)
                 yield testbed, with_singletons
                 return
     with testbed_with(copy, rows, declarations) as testbed:
+        testbed.look_for_dates(part)
         yield testbed, testbed.run(part)
+
+
+def _note_need_for_transaction(testbed: Testbed, part: ActorPart) -> None:
+    """Give a discovered function the transaction that isolates its test, if it works only within that.
+
+    A function may call ``select_for_update()`` and leave the transaction to its callers, all of which then have one.
+    """
+    replayer = part.replayer
+    is_function = replayer.recording.is_discovered and replayer.recording.kind is UnitKind.FUNCTION
+    if is_function and isinstance(obstacle_of(testbed.run(part), part), FailsAlone):
+        replayer.needs_transaction = True
+        testbed.forget_runs()
+        replayer.needs_transaction = obstacle_of(testbed.run(part), part) is None
 
 
 def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     """Return an obstacle unless a replay does what its request did in the test. It would pass every scenario."""
     response = alone.results[0].response
     code = part.replayer.recording.code
-    if response is not None and response.error:
+    if response is not None and response.error and response.code != code:
         return _failure(response.error)
     if response is not None and response.code != code:
         kind = FailsAlone if response.has_failed else Mismatch
@@ -146,7 +164,7 @@ def _first_use_guesses(once: RequestRun, part: ActorPart) -> list[dict[str, Tabl
         table = seed.catalog.tables[name]
         rows = [row.values for row in once.observation.added if row.table == name]
         is_only_row = len(rows) == 1 and not seed.contents[name]
-        if is_only_row and _is_looked_up_first(once, name) and not _refers_to_others(table, rows[0]):
+        if is_only_row and _is_sought_as_singleton(once, table, name) and not _refers_to_others(table, rows[0]):
             found[name] = TableRows(table.stored_columns, [tuple(map(_without_generated_id, rows[0]))])
     if len(found) > 1:  # one may be what the request is for, such as the first item of a list that it counts
         counts = inserted_tables(once.testbed.run(part, part).changes)
@@ -167,9 +185,16 @@ def _does_the_same(once: RequestRun, with_rows: RequestRun, rows: Mapping[str, T
     return with_rows.outlines == once.outlines and other_tables(with_rows) == other_tables(once)
 
 
-def _is_looked_up_first(once: RequestRun, table: str) -> bool:
-    uses = [each for each in once.statements if table in each.effects.tables]
-    return bool(uses) and not uses[0].effects.writes
+def _is_sought_as_singleton(once: RequestRun, table: Table, name: str) -> bool:
+    """Return whether a request first looks for any row of a table, or for one that a constraint keeps unique.
+
+    A customer who is sought by an address that is not unique is no singleton, even as the first one of the test.
+    """
+    uses = [each for each in once.statements if name in each.effects.tables]
+    if not uses or uses[0].effects.writes:
+        return False
+    columns = {column for region in uses[0].effects.regions if region.name == name for column, _ in region.where}
+    return not columns or any(set(key.columns) <= columns for key in table.unique_keys)
 
 
 def _refers_to_others(table: Table, row: Row) -> bool:

@@ -33,6 +33,8 @@ class Replayer:
 
     def __init__(self, recording: RecordedUnit, channel: Channel) -> None:
         self.recording = recording
+        self.needs_transaction = False
+        """See ``Production.needs_transaction``."""
         self._channel = channel
         self._setup: ReplaySetup | None = None
         self._warm_up: list[Loadable] = []
@@ -94,7 +96,8 @@ class Replayer:
     ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(StartReplay(elapsed_s, warm_up, translation, checks_invariants, task, watched))
+        message = StartReplay(elapsed_s, warm_up, translation, checks_invariants, task, watched, self.needs_transaction)
+        return self._fork(message)
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables

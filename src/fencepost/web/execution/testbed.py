@@ -2,7 +2,7 @@
 
 import contextlib
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Self, cast
@@ -28,9 +28,13 @@ from fencepost.web.data.recordings import SESSION_TABLES, TableRows
 from fencepost.web.data.rules import Rule
 from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
 from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of
+from fencepost.web.execution.dates import Dates
 from fencepost.web.execution.names import is_named_like_log
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import Effect
+
+LATER_CLOCK_S = 61
+"""A delay after which even a time without seconds has changed, but a login still works."""
 
 
 class Testbed:
@@ -39,12 +43,16 @@ class Testbed:
     All runs on it begin with the same rows, so what it learns about volatile values holds for all of them.
     """
 
-    def __init__(self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations) -> None:
+    def __init__(
+        self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations, *, compares_dates: bool = True
+    ) -> None:
+        """The name of a date holds only on one testbed, so a comparison with another one must leave dates out."""
         self.seed = seed
         self.rows = rows
         """What was loaded into the copy."""
         self.declarations = declarations
-        self.normalizer = Normalizer(seed)
+        self._dates = Dates(seed.catalog)
+        self.normalizer = Normalizer(seed, self._dates.respell if compares_dates else Dates(seed.catalog).respell)
         self.effect_rules = EffectRules()
         self.contended: frozenset[str] = frozenset()
         """The tables for which two requests compete, if the rows were arranged for that."""
@@ -64,7 +72,7 @@ class Testbed:
         self, parts: Sequence[ActorPart], invariant: Invariant | None = None, independence: Independence | None = None
     ) -> Iterator[Executor]:
         """Yield an executor for these actors. Its methods raise ``NotExamined`` if a replay gives up."""
-        executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence())
+        executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence(), self._note_dates)
         try:
             yield executor
         finally:
@@ -111,6 +119,10 @@ class Testbed:
             self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule)
         return self._runs[parts, schedule]
 
+    def forget_runs(self) -> None:
+        self._runs.clear()
+        self._recalls.clear()
+
     def remember(self, parts: Sequence[ActorPart], observation: Observation) -> None:
         """Let ``run`` know an execution of a search, by any schedule that leads to it."""
         self._recalls[tuple(parts)].add(observation.execution)
@@ -124,12 +136,26 @@ class Testbed:
             self._consulted |= _read_before_inserting(run.statements)
         return run
 
+    def look_for_dates(self, part: ActorPart) -> None:
+        """Run a request twice and with a later clock, if that may show that a time which it stores is a date."""
+        once = self.run(part).observation
+        if self._dates.moves_time(once, part.replayer.recording.time):
+            with self.ignoring_obstacle([part]):
+                self.run(part, part)
+                self._dates.learn_fixed(once, self.run(replace(part, delay_s=LATER_CLOCK_S)).observation)
+            self.normalizer.forget_states()
+
+    def _note_dates(self, observation: Observation) -> None:
+        self._dates.add(observation)
+        self.normalizer.forget_states()
+
     def is_log(self, table: str) -> bool:
         """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
         return table not in self._consulted and is_named_like_log(self.seed.catalog.tables[table])
 
     def learn(self, one: "RequestRun", other: "RequestRun") -> None:
         """Take note of the values that differ between two runs of the same schedule."""
+        self._dates.learn(one.observation, other.observation)
         self.normalizer.learn(one.observation, other.observation)
         for ours, theirs in zip(one.effect_calls, other.effect_calls, strict=True):
             self.effect_rules.learn(ours, theirs)
@@ -185,7 +211,15 @@ class RequestRun:
     @property
     def changes(self) -> Changes:
         """The changed rows and cells, without sessions and without what the user has declared not to matter."""
-        changes = changes_of(self.state, self.testbed.seed.catalog).elements()
+        return self._relevant(self.state)
+
+    @property
+    def linked_changes(self) -> Changes:
+        """Like ``changes``, but a reference to a new row also tells which of them it is."""
+        return self._relevant(self.testbed.normalizer.state(self.observation, ()))
+
+    def _relevant(self, state: State) -> Changes:
+        changes = changes_of(state, self.testbed.seed.catalog).elements()
         return Counter(change for change in changes if not self._is_declared(change) and not self._is_logged(change))
 
     @property
@@ -236,8 +270,15 @@ class _ReplayExecutor(Executor):
     """An executor whose actors relay replays, and which checks the user's invariants after each run."""
 
     def __init__(
-        self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None, independence: Independence
+        self,
+        seed: Seed,
+        parts: Sequence[ActorPart],
+        invariant: Invariant | None,
+        independence: Independence,
+        note_run: Callable[[Observation], None],
     ) -> None:
+        self._note_run = note_run
+        self._delay_s = max(part.delay_s for part in parts)
         self._shared = SharedState()
         self._first = parts[0]
         self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
@@ -253,6 +294,8 @@ class _ReplayExecutor(Executor):
         for outcome in execution.outcomes.values():
             if outcome.error is not None:  # that of the application is a response
                 raise outcome.error
+        self.latest = replace(self.latest, started=self.latest.started - self._delay_s)  # as its clocks have seen it
+        self._note_run(self.latest)
         return execution
 
     def _checked(self, observation: Observation, changed: Contents) -> Observation:

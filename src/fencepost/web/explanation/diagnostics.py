@@ -13,6 +13,7 @@ from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Finding, FormerIdentity, Scenario
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
 from fencepost.web.data.units import Delivery, Retry, UnitKind
+from fencepost.web.data.writes import DirectCall
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import ChangeType, inserted_tables
 from fencepost.web.execution.replayer import Replayer
@@ -43,6 +44,7 @@ from fencepost.web.explanation.places import (
 from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
+from fencepost.web.scenarios.protection import writes_in
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import Contention
 from fencepost.web.triage.failures import failure_of
@@ -124,6 +126,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
         short_timeline=timeline.short_entries(evidence | _stale_reads(window, run)),
         background=[one_line(timeline.secrets.conceal(note)) for note in _notes_on_cause(kind, conclusion)],
         former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]),
+        direct_calls=_direct_calls(recordings, race.baseline.alone, window),
     )
 
 
@@ -149,7 +152,10 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, run, timeline.secrets)
     return replace(
-        finding, short_timeline=timeline.short_entries(evidence), former=_former_identities(harm, [crash.once, run])
+        finding,
+        short_timeline=timeline.short_entries(evidence),
+        former=_former_identities(harm, [crash.once, run]),
+        direct_calls=_direct_calls([recording], [crash.once], window=None),
     )
 
 
@@ -218,6 +224,19 @@ def _notes_on_invariant(complaint: str | None) -> list[str]:
 def _former_identities(harm: Harm, runs: Sequence[RequestRun]) -> list[FormerIdentity]:
     subject = harm.former_subject or harm.subject
     return [FormerIdentity(location, subject) for location in former_places(replace(harm, subject=subject), runs)]
+
+
+def _direct_calls(
+    recordings: Sequence[RecordedUnit], alone: Sequence[RequestRun], window: ReadWindow | None
+) -> list[DirectCall]:
+    stale_tables = {table.lower() for table in window.read.effects.tables} if window else set()
+    calls = []
+    for recording, run in zip(recordings, alone, strict=True):
+        if recording.is_discovered:
+            writes = frozenset(use for use, _ in writes_in(run))
+            stale = frozenset(use for use in writes if use.table.lower() in stale_tables)
+            calls.append(DirectCall(recording.endpoint, stale or writes))
+    return calls
 
 
 def _notes_on_place(place: Place) -> list[str]:
@@ -335,7 +354,7 @@ def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, with
     proven = harm.proof.change if harm.proof else None
     table = proven.table if proven else harm.subject
     changes = [proven] if proven else [change for change in harm.extra + harm.missing if change.table == table]
-    for change in sorted(changes, key=lambda each: (not each.is_numeric, each.is_timestamp, each)):
+    for change in sorted(changes, key=lambda each: (not each.is_quantity, each.is_timestamp, each)):
         if change.verb is ChangeType.UPDATE:
             actual, expected = (
                 next((each.after for each in side if each.cell == change.cell), change.before)

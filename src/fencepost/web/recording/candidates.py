@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import combinations
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 import psutil
 
@@ -35,21 +35,54 @@ class Candidate:
     """Its coverage; see ``Features``."""
     trace: RequestTrace
     checkpoint: Checkpoint
-    is_of_fixture: bool
+    is_set_up: bool
+    """Whether a fixture has made the request, or it only arranges its test."""
     is_repeat: bool
     """Whether earlier requests of this process have had all of its features."""
+    has_caller: bool = False
+    """Whether it is a discovered function, and earlier requests of this process have made all of its writes."""
     followers: list[Follower] = field(default_factory=list)
+
+    @property
+    def lines(self) -> Features:
+        return _lines_of(self.recording, self.trace)
 
     def close(self) -> None:
         self.checkpoint.close()
         for follower in self.followers:
             follower.checkpoint.close()
 
+    def as_arrangement(self) -> Self:
+        """Return the candidate of a function that only arranges its test. It stands in for no call that is tested."""
+        recording = replace(self.recording, is_arrangement=True)
+        features = frozenset({(recording.endpoint, self.trace.path)})
+        return replace(self, recording=recording, features=features, is_set_up=True)
+
     def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
         """Return whether a later request may show harm. The examiner repeats the request itself in any case."""
         endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
         depends = any(use.table.lower() in trace.used_tables for use in self.trace.writes)
         return depends and endpoint not in endpoints and len(self.followers) < MAX_FOLLOWERS
+
+
+def features_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
+    """Return the coverage of a request: its lines, and its path through them.
+
+    A request stands in only for one with the same path. One that does more may hide a bug: its coupon or its lock, say,
+    may stop the race for the last seat.
+    """
+    # What writes during a GET is mostly a middleware, and the same at every endpoint.
+    path = frozenset(trace.writes) if recording.intent is Intent.READ else (recording.endpoint, trace.path)
+    paths = {path, (path, "is under test")} if recording.is_discovered else {path}
+    return _lines_of(recording, trace) | paths
+
+
+def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
+    """Return the lines with which a request reads and writes its tables, and its endpoint with those that it writes."""
+    if recording.is_discovered:  # it cannot stand in for another unit, since its callers may overrule its findings
+        return frozenset((recording.endpoint, use.innermost) for use in trace.writes)
+    lines = frozenset(use.innermost for use in trace.relevant_uses)
+    return lines if recording.intent is Intent.READ else lines | {(recording.endpoint, recording.written_tables)}
 
 
 def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool, is_affected: bool) -> None:
@@ -67,14 +100,15 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
                 with _branches(pair, job) as branches:
                     service.ask(job, branches)
 
-        # A request that does more may make a smaller one redundant.
-        ordered = sorted(distinct, key=lambda each: (each.is_of_fixture, -len(each.features)))
-        jobs = [(candidate, _job([candidate], candidate.features)) for candidate in ordered]
+        ordered = sorted(distinct, key=lambda each: (each.is_set_up, -len(each.features)))
+        jobs = [(candidate, _own_job(candidate, service)) for candidate in ordered]
         jobs += _surveys(candidates, service) if with_surveys else []
         if not is_affected:
             # The callers that may hold a lock for a discovered function are not examined, so it cannot be a partner.
             jobs = [
-                (candidate, _as_partner(job)) for candidate, job in jobs if job.joins_pool and not job.is_discovered
+                (candidate, _as_partner(job, candidate))
+                for candidate, job in jobs
+                if job.joins_pool and not job.is_discovered
             ]
         # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
         wanted = [
@@ -99,6 +133,11 @@ def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
     return list(firsts.values())
 
 
+def _own_job(candidate: Candidate, service: Channel) -> Job:
+    is_variant = candidate.has_caller or service.ask(IsKnown(candidate.lines))
+    return replace(_job([candidate], candidate.features), is_variant=is_variant)
+
+
 def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, Job]]:
     """Yield the jobs that only take a footprint.
 
@@ -106,17 +145,18 @@ def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tupl
     """
     for candidate in candidates:
         recording = candidate.recording
-        if candidate.is_of_fixture or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
+        if candidate.is_set_up or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
             continue
-        variants = (candidate.features, _of_partner(candidate.features))
-        if candidate.is_repeat or any(service.ask(IsKnown(features)) for features in variants):
+        roles = (candidate.lines, _of_partner(candidate.lines))
+        if candidate.is_repeat or any(service.ask(IsKnown(lines)) for lines in roles):
             job = _job([candidate], frozenset({("another payload", recording.endpoint)}))
             yield candidate, replace(job, followers=(), is_other_payload=True)
 
 
-def _as_partner(job: Job) -> Job:
+def _as_partner(job: Job, candidate: Candidate) -> Job:
     requests = [replace(request, is_partner=True) for request in job.requests]
-    return replace(job, requests=requests, followers=(), features=_of_partner(job.features))
+    features = job.features if job.is_other_payload else candidate.lines
+    return replace(job, requests=requests, followers=(), features=_of_partner(features))
 
 
 def _of_partner(features: Features) -> Features:
@@ -150,6 +190,6 @@ def _job(candidates: Sequence[Candidate], features: Features) -> Job:
         requests=[candidate.recording for candidate in candidates],
         followers=[follower.recording for follower in candidates[0].followers],
         features=features,
-        is_of_fixture=any(candidate.is_of_fixture for candidate in candidates),
+        is_set_up=any(candidate.is_set_up for candidate in candidates),
         memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs
     )

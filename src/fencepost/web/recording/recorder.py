@@ -20,17 +20,19 @@ from fencepost.races.values import error_text
 from fencepost.web.adapters.direct import django_views, named
 from fencepost.web.adapters.direct.rewriting import CallWatch
 from fencepost.web.adapters.orms.base import OrmStatement
-from fencepost.web.adapters.orms.sqlalchemy_sessions import noticing_set_up
-from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.adapters.orms.sqlalchemy_sessions import UnflushedChanges, noticing_set_up
+from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unrecorded, Unsuitable, UnsupportedStack
 from fencepost.web.data.options import EndpointFilter
-from fencepost.web.data.recordings import RecordedUnit, without_operation
+from fencepost.web.data.recordings import OrmName, RecordedUnit, without_operation
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
-from fencepost.web.recording.candidates import Candidate, Follower
-from fencepost.web.recording.discovery import NO_CHECKPOINT, Discovery, arranges
+from fencepost.web.data.writes import Use
+from fencepost.web.recording.candidates import Candidate, Follower, features_of
+from fencepost.web.recording.discovery import Discovery, is_model_override
 from fencepost.web.recording.handoffs import Handoffs
 from fencepost.web.recording.hooks import hooks_for, is_orm_imported
 from fencepost.web.recording.traces import RequestTrace
+from fencepost.web.recording.unrecorded import WRITES_LATE, trace_of_function, trace_of_late_write, trace_of_view
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.invariants import Invariants
 
@@ -39,10 +41,7 @@ MAX_KEPT = 20
 READERS_PER_QUERY = 3
 """How many requests with the same query may become readers. The first ones may be refused, or find no rows."""
 
-_WRITES_LATE = "only writes in another thread, after it has ended; let its test run that work at once"
-_UNWATCHED = (
-    "some tests differ from their source, as under typeguard, so the functions that they call were not examined"
-)
+_EXCLUDED = Unsuitable("is excluded")
 
 
 class Recorder:
@@ -72,6 +71,8 @@ class Recorder:
         """The invariants that apply to the test that is running."""
         self._seen: set[Hashable] = set()
         """The features of the earlier tests. A request that has no others is unlikely to be examined."""
+        self._writes_of_callers: set[Use] = set()
+        """The writes of all units that were not discovered."""
         self._pid = getpid()
         self._lock = threading.Lock()
         self._active: dict[RequestTrace, Unit] = {}
@@ -83,9 +84,9 @@ class Recorder:
         self._queries: Counter[Hashable] = Counter()
         self._ordinals: Counter[str] = Counter()
         self._views = django_views.DirectViews(self.record, lambda: self.test_file)
-        self._discovery = Discovery(self.record, self._views, self._endpoints)
-        self._functions_called: list[RequestTrace] = []
-        """The writing calls of discovered functions in this test, which may yet turn out to arrange it."""
+        self._discovery = Discovery(self.record, self._views)
+        self._unflushed: list[tuple[Unit, RequestTrace, Checkpoint | None]] = []
+        """The calls that have ended, and have left their changes to a later flush."""
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -107,10 +108,14 @@ class Recorder:
     def watching(self, test: pytest.Item) -> Iterator[None]:
         """Record the functions and views that a test calls itself within the context."""
         self.test_file = str(test.path)
-        with CallWatch(test, self._intercept) as watch:
-            if not watch.sees_test:
-                self.results.caveats.add(_UNWATCHED)
-            yield
+        try:
+            with CallWatch(test, self._intercept):
+                yield
+        finally:
+            self._end_unflushed(None)
+            for trace in self._discovery.end_test():
+                if result := self.results.endpoints.get(str(trace.ended_as)):
+                    result.tested_writes |= trace.writes
 
     def _intercept(self, callee: Any, caller: FrameType) -> Any:
         if self._active or not is_orm_imported():
@@ -120,10 +125,9 @@ class Recorder:
     def take_candidates(self) -> list[Candidate]:
         """Return the candidates since the last call. The caller must close them."""
         with self._lock:
-            candidates, self._candidates = self._candidates, []
+            candidates = [each.as_arrangement() if each.trace.is_arrangement else each for each in self._candidates]
+            self._candidates = []
             self._ordinals.clear()
-            self._functions_called.clear()
-            self._discovery.end_test()
             self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
 
@@ -134,10 +138,16 @@ class Recorder:
         return readers
 
     def trace(self, statement: OrmStatement) -> None:
-        self._notice_late_write(statement)
+        if self._unflushed and statement.orm is OrmName.SQLALCHEMY and getpid() == self._pid:
+            self._end_unflushed(statement)
+        if statement.is_set_up:
+            return
         current = self._current_trace()
+        if _is_write(statement) and getpid() == self._pid:
+            with self._reporting_failure(None):
+                if stray := self._stray_trace(is_within_unit=current is not None):
+                    self._list_as_unexamined(stray, statement)
         if current is None:
-            self._notice_unrecorded_view(statement)
             return
         for trace in current.with_outer:
             try:
@@ -145,30 +155,33 @@ class Recorder:
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = InternalFailure.of(error)
 
-    def _notice_late_write(self, statement: OrmStatement) -> None:
-        """Record an obstacle if a thread writes for a unit that has ended.
-
-        A unit that has not written by its end has lost its checkpoint, but must not count as one that only reads.
-        """
+    def _stray_trace(self, *, is_within_unit: bool) -> RequestTrace | None:
+        """Return a trace with an obstacle if the caller writes for the application, but no checkpoint covers that."""
         origin = self._handoffs.origin()
-        if origin is None or origin.ended_as is None or origin.writes or getpid() != self._pid:
+        if origin is not None and origin.ended_as is not None and not origin.writes:
+            return trace_of_late_write(origin)
+        if is_within_unit:
+            return None
+        if view := self._views.running_view():
+            return trace_of_view(view)
+        is_in_test = origin is None and not self.is_in_fixture and not self.is_between_tests
+        return trace_of_function(self.test_file) if is_in_test else None
+
+    def _list_as_unexamined(self, stray: RequestTrace, statement: OrmStatement) -> None:
+        """Record the obstacle of a stray write. Otherwise the summary would call all endpoints examined."""
+        endpoint, obstacle = str(stray.ended_as), stray.obstacle
+        assert obstacle is not None
+        stray.add(statement)
+        if not stray.writes:  # it has only saved a session
             return
-        if _is_write(statement) and self._endpoints.admits(origin.ended_as):
-            result = self.results.endpoint(origin.ended_as)
-            result.discovered = origin.discovered
-            result.writing_requests = max(result.writing_requests, 1)
-            result.add_obstacle(NotExamined(_WRITES_LATE))
-
-    def _notice_unrecorded_view(self, statement: OrmStatement) -> None:
-        """Record an obstacle if a view writes that no adapter has seen.
-
-        Without this, the summary would count only the other endpoints, and call them all examined.
-        """
-        endpoint = self._views.running_view() if _is_write(statement) and getpid() == self._pid else None
-        if endpoint is not None and self._endpoints.admits(endpoint):
+        if stray.discovered and not stray.is_arrangement:
+            self._discovery.note_unit(UnitKind.FUNCTION, stray)
+        if self._endpoints.admits(endpoint):
             result = self.results.endpoint(endpoint)
+            result.discovered = stray.discovered
             result.writing_requests = max(result.writing_requests, 1)  # its statements do not show where a call ends
-            result.add_obstacle(django_views.UNRECORDED)
+            result.missed_writes |= stray.writes
+            result.add_obstacle(obstacle)
 
     @contextlib.contextmanager
     def record(self, request: Unit) -> Iterator[None]:
@@ -183,16 +196,23 @@ class Recorder:
         trace = RequestTrace(outer if enclosing is not None else None, is_new_query)
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
+        unflushed = None
         try:
             with contextlib.ExitStack() as stack:
                 try:
                     stack.enter_context(noticing_set_up())
+                    unflushed = UnflushedChanges()
                 except UnsupportedRelease as error:  # the test must not see it
                     trace.obstacle = UnsupportedStack.of(error)
                 yield
+        except Exception as error:
+            if request.kind is UnitKind.FUNCTION and trace.writes:  # it may count a failed attempt, and then refuse
+                with contextlib.suppress(Exception):  # the test must see its own exception
+                    trace.failure = request.failure(error)
+            raise
         finally:
             self._own_trace.set(trace.outer)
-            self._end(request, trace, checkpoint)
+            self._end(request, trace, checkpoint, unflushed)
 
     def _current_trace(self) -> RequestTrace | None:
         """Return the trace of the unit for which the calling thread works.
@@ -222,8 +242,8 @@ class Recorder:
         return checkpoint
 
     def _prepare(self, request: Unit, trace: RequestTrace) -> None:
-        if request.discovered and not self._discovery.wants_checkpoint(request):
-            trace.obstacle = NO_CHECKPOINT
+        if request.discovered and not self._endpoints.admits(request.endpoint):
+            trace.obstacle = _EXCLUDED
             return
         try:
             request.before_checkpoint()
@@ -232,55 +252,72 @@ class Recorder:
         except Exception as error:  # noqa: BLE001 - the test must not see it, and may have passed anything
             trace.obstacle = NotExamined(f"has arguments that cannot be read ({error_text(error)})")
 
-    def _end(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
-        is_kept = False
-        with self._lock:
+    def _end(
+        self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None, unflushed: UnflushedChanges | None
+    ) -> None:
+        with self._lock, self._reporting_failure(checkpoint):
             del self._active[trace]
+            endpoint = trace.ended_as = request.endpoint
+            self._ordinals.update({endpoint, without_operation(endpoint)})
+            trace.ordinals = (self._ordinals[endpoint], self._ordinals[without_operation(endpoint)])
+            if unflushed is not None and not self.is_in_fixture and _may_leave_flush_to_caller(request, trace):
+                trace.add_unflushed(unflushed.accesses())
+            if not trace.awaits_flush:
+                self._conclude(request, trace, checkpoint)
+                return
             try:
-                trace.ended_as = request.endpoint
-                self._note_functions(request, trace)
-                is_kept = self._keep(request, trace, checkpoint)
-                if checkpoint is not None and not request.discovered:
-                    is_kept |= self._keep_as_follower(request, trace, checkpoint)
-                    is_kept |= self._keep_as_reader(request, trace, checkpoint)
-            except Exception as error:  # noqa: BLE001 - the test must not see it
-                self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
-            finally:
-                if checkpoint is not None and not is_kept:
-                    checkpoint.close()
+                if checkpoint is not None:
+                    checkpoint.wait_until_detached()
+            except NotExamined as obstacle:
+                trace.obstacle = obstacle
+            self._unflushed.append((request, trace, checkpoint))
 
-    def _note_functions(self, request: Unit, trace: RequestTrace) -> None:
-        """Note which functions a unit has reached, and discard those that have only arranged the test for it."""
-        if request.discovered:
-            self.results.calls.update((request.endpoint, function) for function in trace.functions)
-        else:
-            self.results.reached |= trace.functions - self._discovery.reached
-            self._discovery.reached |= trace.functions
-        if trace.outer or self.is_in_fixture:
-            return
-        for endpoint in {str(each.ended_as) for each in self._functions_called if arranges(each, request, trace)}:
-            self._discard(endpoint)
-        if request.discovered and request.kind is UnitKind.FUNCTION and trace.writes:
-            self._functions_called.append(trace)
+    def _end_unflushed(self, statement: OrmStatement | None) -> None:
+        """Conclude the calls that await a flush. Only a statement has a connection for their snapshot.
 
-    def _discard(self, endpoint: str) -> None:
-        self.results.endpoints.pop(endpoint, None)
-        self._functions_called = [each for each in self._functions_called if each.ended_as != endpoint]
-        for candidate in [each for each in self._candidates if each.recording.endpoint == endpoint]:
-            self._candidates.remove(candidate)
-            candidate.close()
+        Without one, the test has ended, and the calls have written nothing.
+        """
+        with self._lock:
+            calls, self._unflushed = self._unflushed, []
+        for request, trace, checkpoint in calls:
+            with self._reporting_failure(checkpoint):
+                if statement is not None:
+                    trace.note_flush(statement)  # without the lock, since an async driver may run other tasks
+                with self._lock:
+                    self._conclude(request, trace, checkpoint)
+
+    @contextlib.contextmanager
+    def _reporting_failure(self, checkpoint: Checkpoint | None) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            if checkpoint is not None:
+                checkpoint.close()
+            if not isinstance(error, Exception):  # such as a timeout of the test
+                raise
+            self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
+
+    def _conclude(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
+        """Keep the checkpoint of a unit that has ended in each role that it can have, or else close it."""
+        if not (trace.outer or self.is_in_fixture):
+            self._discovery.note_unit(request.kind, trace)
+        if not request.discovered:
+            self._writes_of_callers |= trace.writes
+        is_kept = self._keep(request, trace, checkpoint)
+        if checkpoint is not None and not request.discovered:
+            is_kept |= self._keep_as_follower(request, trace, checkpoint)
+            is_kept |= self._keep_as_reader(request, trace, checkpoint)
+        if checkpoint is not None and not is_kept:
+            checkpoint.close()
 
     def _keep(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
-        self._ordinals.update({endpoint, without_operation(endpoint)})
         if not self._endpoints.admits(endpoint):
             if trace.writes or request.is_expected_to_write:
                 self.results.excluded.add(endpoint)
             return False
-        if request.discovered:
-            is_new = self._discovery.note_call(endpoint, trace)
-            if not trace.has_own_writes or request.outcome is None or not (is_new or checkpoint):
-                return False
+        if request.discovered and not trace.has_own_writes:
+            return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if request.is_expected_to_write:
                 self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
@@ -293,12 +330,14 @@ class Recorder:
             if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
                 return False
             if len({candidate.features, *(kept.features for kept in self._candidates)}) > MAX_KEPT:
-                raise Unsuitable(f"is not among the first {MAX_KEPT} writing requests of its test")
+                raise Unrecorded(f"is not among the first {MAX_KEPT} writing requests of its test")
             candidate.checkpoint.wait_until_detached()
         except NotExamined as obstacle:
             result.add_obstacle(obstacle)
+            result.missed_writes |= trace.writes
             return False
-        self._candidates.append(candidate)
+        recording = replace(candidate.recording, time=candidate.checkpoint.time)
+        self._candidates.append(replace(candidate, recording=recording))
         return True
 
     def _keep_as_follower(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
@@ -356,18 +395,18 @@ class Recorder:
         if trace.obstacle is not None:
             raise trace.obstacle
         if trace.snapshot is None:  # that thread is taking it right now
-            raise NotExamined(_WRITES_LATE)
+            raise NotExamined(WRITES_LATE)
         assert trace.orm and checkpoint  # noqa: PT018 - or there would be an obstacle
-        outcome = request.outcome
-        if outcome is None or outcome.has_failed:
+        outcome = request.outcome or trace.failure
+        if outcome is None or (outcome.has_failed and outcome is not trace.failure):
             failure = "fails with a server error" if request.kind is UnitKind.REQUEST else "raises an exception"
-            raise Unsuitable(f"{failure} in its test")
+            raise Unrecorded(f"{failure} in its test")
         recording = RecordedUnit(
             kind=request.kind,
             endpoint=request.endpoint,
             test=self.test,
-            ordinal=self._ordinals[request.endpoint],
-            ordinal_at_route=self._ordinals[without_operation(request.endpoint)],
+            ordinal=trace.ordinals[0],
+            ordinal_at_route=trace.ordinals[1],
             intent=request.intent,
             typed_words=request.typed_words,
             delivery=request.delivery,
@@ -377,17 +416,16 @@ class Recorder:
             written_tables=trace.written_tables,
             redis_keys=trace.redis_keys,
             invariants=tuple(self.invariants),
+            writes=frozenset(trace.writes),
             is_discovered=request.discovered is not None,
+            is_model_override=request.discovered is not None and is_model_override(request.discovered),
         )
-        features: set[Hashable] = set(trace.relevant_uses)
-        # What writes during a GET is mostly a middleware, and the same at every endpoint.
-        if recording.intent is not Intent.READ:
-            # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
-            features.add((recording.endpoint, recording.written_tables))
-        if request.discovered:  # it cannot stand in for another unit, since it may be left to its callers
-            features = {(recording.endpoint, use) for use in trace.writes}
+        features = features_of(recording, trace)
         is_repeat = features <= self._seen or any(kept.features == features for kept in self._candidates)
-        return Candidate(recording, frozenset(features), trace, checkpoint, self.is_in_fixture, is_repeat)
+        has_caller = recording.is_discovered and all(
+            any(map(use.is_part_of, self._writes_of_callers)) for use in trace.writes
+        )
+        return Candidate(recording, features, trace, checkpoint, self.is_in_fixture, is_repeat, has_caller)
 
 
 def _is_part_of(unit: Unit, enclosing: Unit) -> bool:
@@ -401,6 +439,13 @@ def _is_part_of(unit: Unit, enclosing: Unit) -> bool:
     if unit.kind is UnitKind.TASK:
         return enclosing.kind is UnitKind.TASK and enclosing.endpoint == unit.endpoint
     return unit.kind is not UnitKind.REQUEST or enclosing.kind is UnitKind.REQUEST
+
+
+def _may_leave_flush_to_caller(unit: Unit, trace: RequestTrace) -> bool:
+    """Return whether the changes that a unit leaves in a session count, as its caller or a dependency commits them."""
+    if trace.has_own_writes or trace.outer or unit.outcome is None:
+        return False
+    return unit.kind.has_caller and unit.outcome.ending is Ending.ACCEPTED and unit.intent is not Intent.READ
 
 
 def _is_write(statement: OrmStatement) -> bool:

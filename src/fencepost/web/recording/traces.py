@@ -1,36 +1,35 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
 import contextlib
-from collections.abc import Callable, Hashable
-from typing import NamedTuple
+import re
+from collections.abc import Callable, Hashable, Iterable
+from itertools import dropwhile
 
 from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.races.values import error_text
-from fencepost.storage.sql.dialects import POSTGRES, SQLITE
+from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import SESSION_TABLES, OrmName, RedisKey, Snapshot
-from fencepost.web.data.units import FunctionName
+from fencepost.web.data.units import FunctionName, Outcome
+from fencepost.web.data.writes import Use
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 
-
-class Use(NamedTuple):
-    """A line that reads or writes a table."""
-
-    verb: Verb
-    table: str
-    """The name of the table, as in ``TableAccess.name``."""
-    site: CallSite | None
+_ASSIGNMENTS = re.compile(r"\s*UPDATE\b.*?(?=\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 
 
 class RequestTrace:
     """Collects the statements of one unit of a test, and takes the snapshot before its first write."""
 
     def __init__(
-        self, outer: "RequestTrace | None" = None, is_new_query: Callable[[Hashable], bool] | None = None
+        self,
+        outer: "RequestTrace | None" = None,
+        is_new_query: Callable[[Hashable], bool] | None = None,
+        callers: CallStack | None = None,
     ) -> None:
+        """Begin a trace. ``callers`` are the lines that have led to its unit, by default the current ones."""
         self.outer = outer
         """The trace of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
@@ -43,13 +42,18 @@ class RequestTrace:
         """The keys that it uses, each as it was before the first use."""
         self.ended_as: str | None = None
         """The name of the unit, once it has ended."""
+        self.failure: Outcome | None = None
+        """The outcome of a function that has raised an exception."""
+        self.ordinals = (1, 1)
+        """Its number among the units of its test at the same endpoint, and at the same route."""
+        self.is_arrangement = False
         self.new_queries: set[Hashable] = set()
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
         self.has_own_writes = False
         """Whether it has written other than within another unit."""
-        self.functions: set[FunctionName] = set()
-        """The functions through which it has written."""
-        self._callers = _functions_on(request_stack())
+        self._callers = {(site.path, site.function) for site in (request_stack() if callers is None else callers)}
+        self._assignments: set[str] = set()
+        self._unflushed: set[TableAccess] = set()
         self._is_new_query = is_new_query
         self._has_written = False
         self._uses: set[Use] = set()
@@ -79,6 +83,15 @@ class RequestTrace:
         return {use for use in self._uses if use.table in written}
 
     @property
+    def path(self) -> Hashable:
+        """What tells its branch from another one of the same code: the ``relevant_uses``, and the assigned columns."""
+        return frozenset(self.relevant_uses), frozenset(self._assignments)
+
+    @property
+    def awaits_flush(self) -> bool:
+        return bool(self._unflushed)
+
+    @property
     def used_tables(self) -> frozenset[str]:
         return frozenset(use.table.lower() for use in self._uses)
 
@@ -99,14 +112,37 @@ class RequestTrace:
         if not accesses:
             return
         stack = request_stack()
-        self._uses.update(Use(verb, table, stack[0] if stack else None) for verb, table in accesses)
-        self._databases.add((statement.orm, statement.database))
-        self.obstacle = self._mixture() or self.obstacle or statement.obstacle
+        own_stack = tuple(dropwhile(lambda site: (site.path, site.function) in self._callers, reversed(stack)))[::-1]
+        self._uses.update(Use(verb, table, own_stack) for verb, table in accesses)
+        self._note_database(statement)
         if all(verb is Verb.SELECT for verb, _ in accesses):
             self._add_query(statement, (statement.sql, stack))
             return
         self.has_own_writes |= is_own
-        self.functions |= _functions_on(stack) - self._callers
+        if assignments := _ASSIGNMENTS.match(statement.sql):
+            self._assignments.add(assignments[0])
+        self._note_write(statement)
+
+    def add_unflushed(self, changes: Iterable[TableAccess]) -> None:
+        """Take note of the changes that the unit has left in a session. They count after ``note_flush``."""
+        self._unflushed.update(changes)
+
+    def note_flush(self, statement: OrmStatement) -> None:
+        """Take note of the first statement after the unit. No flush has written its changes yet."""
+        self._dialect = _dialect_of(statement)
+        # The lines that have made the changes are not known, so the writes of no caller can be taken for these.
+        stack = (CallSite(self.discovered.path, 0, self.discovered.name),) if self.discovered else ()
+        self._uses.update(Use(verb, self._dialect.fold(table), stack) for verb, table in self._unflushed)
+        self._unflushed.clear()
+        self.has_own_writes = True
+        self._note_database(statement)
+        self._note_write(statement)
+
+    def _note_database(self, statement: OrmStatement) -> None:
+        self._databases.add((statement.orm, statement.database))
+        self.obstacle = self._mixture() or self.obstacle or statement.obstacle
+
+    def _note_write(self, statement: OrmStatement) -> None:
         if not self._has_written:
             self._has_written = True
             self.orm = statement.orm
@@ -124,8 +160,7 @@ class RequestTrace:
                 self.snapshot = take_snapshot(statement.connection, statement.vendor)
 
     def _accesses_of(self, statement: OrmStatement) -> frozenset[TableAccess]:
-        # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
-        self._dialect = POSTGRES if statement.vendor == "postgresql" else SQLITE
+        self._dialect = _dialect_of(statement)
         summary = summarize(statement.sql, self._dialect)
         if not summary.calls or self._dialect is not POSTGRES:
             return summary.accesses
@@ -158,5 +193,6 @@ class RequestTrace:
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
 
 
-def _functions_on(stack: CallStack) -> set[FunctionName]:
-    return {FunctionName(site.path, site.function) for site in stack}
+def _dialect_of(statement: OrmStatement) -> Dialect:
+    # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
+    return POSTGRES if statement.vendor == "postgresql" else SQLITE

@@ -37,6 +37,8 @@ class Checkpoint:
     """
 
     def __init__(self, request: Unit, invariants: Invariants) -> None:
+        self.time = 0.0
+        """The time of the test, once the fork is detached. Reading a frozen clock in the test may advance it."""
         self._pid = 0
         positions = file_positions()
         threads = LostThreads()
@@ -66,7 +68,7 @@ class Checkpoint:
             self._channel.send(None)
             if not self._channel.is_ready(DETACH_TIMEOUT_S):
                 raise Aborted("cannot be replayed: the fork of its test hangs, perhaps on a lock of another thread")
-            self._channel.receive()
+            self.time = self._channel.receive()
         except (EOFError, OSError):
             raise Aborted("cannot be replayed: the fork of its test has exited") from None
         self._reap()
@@ -122,7 +124,7 @@ def _be_checkpoint(
     channel.receive()
     if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
-    channel.send(None)
+    channel.send(request_time)
     limit_resources()
     lifelines: list[Channel] = []
     while not lifelines:  # `keep_branching` sends none

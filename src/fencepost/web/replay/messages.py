@@ -68,6 +68,7 @@ class StartReplay:
     task: bytes | None = None
     """A task to run in place of the request, as in ``QueuedTask``."""
     watched: FunctionName | None = None
+    needs_transaction: bool = False
     """A function whose variables are to be reported."""
 
 
@@ -113,6 +114,8 @@ class Effect:
     stack: CallStack
     task: QueuedTask | None = field(default=None, compare=False, repr=False)
     """The task that it enqueues, if a worker may start that right now."""
+    is_guess: bool = field(default=False, compare=False, repr=False)
+    """Whether it is the call of a mock, and only the name suggests that the real function has an effect."""
 
 
 @dataclass(frozen=True)

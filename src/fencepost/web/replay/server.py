@@ -12,6 +12,7 @@ import sys
 import threading
 import warnings
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
@@ -182,6 +183,7 @@ class ForkServer:
         tracker = warmup.LoadTracker()
         start_clock(self._request_time, message.elapsed_s)
         self._overlay.begin()
+        self._production = replace(self._production, needs_transaction=message.needs_transaction)
         if message.checks_invariants:
             with threads.replaced(self._link), self._request.application_context():
                 violations = check(self._invariants, self._orm)

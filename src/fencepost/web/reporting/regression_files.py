@@ -81,6 +81,8 @@ def _has_all_findings(results: Results, name: str) -> bool:
     endpoint = results.endpoints.get(name)
     if endpoint is None or not endpoint.examined_requests or endpoint.dismissals[Rule.SAFE_CALLER]:
         return False
+    if any(finding.rule is Rule.CALLER and name in finding.endpoints for finding in results.findings):
+        return False
     return results.is_complete or not endpoint.obstacles
 
 

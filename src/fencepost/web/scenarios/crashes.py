@@ -42,14 +42,16 @@ class HarmfulCrash:
         return Incident(self.harm, self.run.testbed, self.parts, (), correct)
 
     def with_final_rank(self) -> Self:
-        """Return the crash with the rank that the user has chosen."""
-        return replace(self, harm=self.harm.as_configured(self.run.testbed.declarations))
+        harm = self.harm.as_configured(self.run.testbed.declarations)
+        if self.parts[0].replayer.recording.is_arrangement:
+            harm = harm.lowered(Rule.ARRANGEMENT)
+        return replace(self, harm=harm)
 
 
 def explore_crashes(
     testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int, followers: Followers
 ) -> tuple[list[HarmfulCrash], Exploration]:
-    """Return the first crash for each symptom. ``once`` and ``twice`` are serial runs of the request."""
+    """Return the first crash for each cause. ``once`` and ``twice`` are serial runs of the request."""
     crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
     points = list(crash_points(once, part.replayer.recording.delivery.retry))
@@ -63,7 +65,7 @@ def explore_crashes(
             if isinstance(crash, Rule):
                 testbed.dismissals[crash] += 1
             elif crash is not None:
-                found.setdefault(_kind_of(crash.harm), crash)
+                found.setdefault(crash.harm.cause, crash)
             crashes += 1
     is_complete = len(points) <= budget and not testbed.obstacles
     harmful = [_with_followers(crash, followers).with_final_rank() for crash in found.values()]
@@ -73,7 +75,7 @@ def explore_crashes(
 def crash_points(run: RequestRun, retry: Retry) -> Iterator[int]:
     """Yield the numbers of steps after which something has happened for good, while more is still to come.
 
-    If a task is acknowledged after it has run, that is always still to come. In a loop, only the first round counts.
+    If a task is acknowledged after it has run, that is always still to come. A loop gets its first and last round.
     """
     lasting: dict[int, Hashable] = {}
     for statement in run.statements:
@@ -89,11 +91,10 @@ def crash_points(run: RequestRun, retry: Retry) -> Iterator[int]:
             has_cache_lock |= not is_effect
     includes_last = has_cache_lock or retry is Retry.AFTER_KILL  # such a lock is still to be released
     indexes = sorted(lasting) if includes_last else sorted(lasting)[:-1]
-    seen = set()
-    for index in indexes:
-        if lasting[index] not in seen:
-            seen.add(lasting[index])
-            yield index + 1
+    first_rounds = {lasting[index]: index for index in reversed(indexes)}
+    last_rounds = {lasting[index]: index for index in indexes}
+    for index in sorted({*first_rounds.values(), *last_rounds.values()}):
+        yield index + 1
 
 
 def correct_after_crash(part: ActorPart) -> list[list[ActorPart]]:
@@ -108,14 +109,10 @@ def _spread(points: Sequence[int], count: int) -> Sequence[int]:
     return [points[number * len(points) // count - 1] for number in range(1, count + 1)]
 
 
-def _kind_of(harm: Harm) -> Hashable:
-    return harm.symptom, harm.rule, harm.invariant
-
-
 def _retry(
     crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: RequestRun, known: Container[Hashable]
 ) -> HarmfulCrash | Rule | None:
-    """Return None if the retry leaves a correct outcome, or a kind of harm that is known already."""
+    """Return None if the retry leaves a correct outcome, or a harm whose cause is known already."""
     testbed = crashed.testbed
     retry = replace(crashing, crashes_after=None)
     recording = crashing.replayer.recording
@@ -123,7 +120,7 @@ def _retry(
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment
-    if _kind_of(judgment) in known:
+    if judgment.cause in known:
         return None
     # A branch that only a retry takes may have random values.
     testbed.learn(runs.retried, testbed.run_anew(crashing, retry))
@@ -141,6 +138,8 @@ def _retry(
 
 
 def _with_followers(crash: HarmfulCrash, followers: Followers) -> HarmfulCrash:
+    if crash.harm.is_excused:
+        return crash
     judgment = followers.judge(crash.incident)
     if isinstance(judgment, Harm):
         return replace(crash, harm=judgment)

@@ -26,7 +26,7 @@ from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import Effect, QueuedTask
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.baseline import Baseline, UsualAnswer
-from fencepost.web.triage.harm import Harm, Judgment, Proof
+from fencepost.web.triage.harm import Harm, Judgment, Proof, writes_of
 from fencepost.web.triage.races import judge_race
 
 
@@ -89,12 +89,14 @@ def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStar
         again = testbed.run_anew(*parts, schedule=schedule)
         testbed.learn(run, again)
         judgment, repeated = (_judge(each, baseline, task) for each in (run, again))
-        if not isinstance(judgment, Harm) or not isinstance(repeated, Harm):
-            testbed.dismissals[judgment if isinstance(judgment, Rule) else Rule.UNCONFIRMED] += 1
-        elif judgment.is_error:
-            return EarlyStart(schedules, HarmfulRace(judgment, run, baseline).with_final_rank())
-        else:
-            notes.append(HarmfulRace(judgment, run, baseline).with_final_rank())
+        if not isinstance(judgment, Harm):
+            testbed.dismissals[judgment or Rule.INCIDENTAL] += 1
+            continue
+        harm = judgment if isinstance(repeated, Harm) else replace(judgment, rule=Rule.UNCONFIRMED)
+        race = HarmfulRace(harm, run, baseline).with_final_rank()
+        if harm.is_error:
+            return EarlyStart(schedules, race)
+        notes.append(race)
     return EarlyStart(schedules, next(iter(notes), None))
 
 
@@ -120,7 +122,8 @@ def _judge(run: RequestRun, baseline: Baseline, task: EarlyTask) -> Judgment | N
         return None
     outcome = run.results[1].response
     if outcome is not None and outcome.reason is Reason.POSTPONED:
-        return Rule.CLEAN_REFUSAL
+        has_left_traces = any(each.has_changed_rows for each in writes_of(run, 1)) or run.results[1].effects
+        return Harm(Symptom.HALF_DONE, task.queued.name) if has_left_traces else Rule.CLEAN_REFUSAL
     if outcome is not None and outcome.error:
         return Harm(Symptom.SERVER_ERROR, task.queued.name, is_exception=True).shown_by(Proof(Evidence.FAILED_REQUEST))
     judgment = judge_race(run, baseline, Scenario.EARLY_START)

@@ -24,12 +24,9 @@ from fencepost.web.data.units import Ending, Outcome
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import Changes, ChangeType, inserted_tables, without_times
 from fencepost.web.execution.replayer import Replayer
-from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.execution.testbed import LATER_CLOCK_S, RequestRun, Testbed
 from fencepost.web.scenarios.amounts import Amounts, amounts_in, unexplained
 from fencepost.web.triage.harm import Harm, WrongAmount, as_broken, tables_of
-
-CONFIRMATION_DELAY_S = 61
-"""How much later a follower must report the same amount. By then a time has changed, but a login still works."""
 
 
 class FollowerFailure(NamedTuple):
@@ -133,7 +130,7 @@ class Incident:
 
     def _confirmed(self, amounts: Amounts, follower: ActorPart, reference: RequestRun) -> WrongAmount | None:
         expected = amounts_in(_last_response(reference))
-        again = amounts_in(_last_response(self.run(replace(follower, delay_s=CONFIRMATION_DELAY_S))))
+        again = amounts_in(_last_response(self.run(replace(follower, delay_s=LATER_CLOCK_S))))
         for name, amount in amounts.items():
             if name in expected and again.get(name) == amount:
                 return WrongAmount(name, str(amount.value), str(expected[name].value))

@@ -6,7 +6,6 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Self
 
-from fencepost.findings.kinds import Symptom
 from fencepost.races.calibration import Calibration
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import Order, SerialOracle
@@ -54,19 +53,15 @@ class HarmfulRace:
         return Incident(self.harm, self.run.testbed, parts, schedule, list(dict.fromkeys(correct)))
 
     def with_final_rank(self) -> Self:
-        """Return the race with the rank that the user has chosen, or as a note if a lock was mocked."""
+        recordings = [part.replayer.recording for part in self.baseline.parts]
         harm = self.harm.as_configured(self.run.testbed.declarations)
-        if harm.is_error and any(result.mocked_locks for result in self.run.results):
-            harm = replace(harm, rule=Rule.MOCKED_LOCK)
+        if any(result.mocked_locks for result in self.run.results):
+            harm = harm.lowered(Rule.MOCKED_LOCK)
+        # The stale read before a `save()` that a test calls itself is the test's own.
+        is_pair = recordings[0] is not recordings[1]
+        if any(each.is_arrangement or (is_pair and each.is_model_override) for each in recordings):
+            harm = harm.lowered(Rule.ARRANGEMENT)
         return replace(self, harm=harm)
-
-
-def _cause_of(harm: Harm) -> Hashable:
-    """Return a key that is equal for races of which only one is kept.
-
-    A request may lose the updates of two columns in two windows. If one is accepted, the other must still show.
-    """
-    return harm.cause, harm.affects if harm.symptom is Symptom.LOST_UPDATE else None
 
 
 class _BudgetUsed(Exception):
@@ -138,14 +133,14 @@ class RequestRace:
                 self.is_finished = True
             known = len(self.found)
             for race in suspects.values():
-                result: HarmfulRace | Rule = Rule.UNCONFIRMED
+                result: HarmfulRace | Rule = replace(race, harm=race.harm.as_note(Rule.UNCONFIRMED))
                 with testbed.surviving_obstacle(self._parts):
                     result = self._confirmed(race if testbed.obstacles else self._simplest(race))
                 if isinstance(result, Rule):
                     testbed.dismissals[result] += 1
                 else:
                     self.found.append(result.with_final_rank())
-                    self._confirmed_causes.add(_cause_of(race.harm))
+                    self._confirmed_causes.add(race.harm.cause)
         return self.found[known:]
 
     @contextlib.contextmanager
@@ -175,9 +170,9 @@ class RequestRace:
         calibration.run(symmetric=self._is_symmetric, alike=parts[0].replayer is parts[1].replayer)
         serial = []
         for order, (one, other) in calibration.pairs.items():
-            self._oracle.calibrate(order, one, other)
             serial.append(RequestRun(self.testbed, one))
             self.testbed.learn(serial[-1], RequestRun(self.testbed, other))
+            self._oracle.calibrate(order, one, other)
         again = functools.cache(self.testbed.run_anew)  # seldom needed, since the serial orders have run twice
         self.testbed.excuse_invariants(self._parts[0], [*alone, *serial])
         answers = [
@@ -221,10 +216,10 @@ class RequestRace:
             race = None if execution.is_recalled else self._judge_latest()
             if isinstance(race, Rule):
                 self.testbed.dismissals[race] += 1
-            elif race is not None and _cause_of(race.harm) not in self._confirmed_causes:
-                known = suspects.setdefault(_cause_of(race.harm), race)
+            elif race is not None and race.harm.cause not in self._confirmed_causes:
+                known = suspects.setdefault(race.harm.cause, race)
                 if complexity(execution) < complexity(known.run.execution):
-                    suspects[_cause_of(race.harm)] = race
+                    suspects[race.harm.cause] = race
             if limit is not None and self._schedules >= limit:
                 return
         self.is_finished = True
@@ -251,7 +246,7 @@ class RequestRace:
         def does_same_harm(execution: Execution) -> bool:
             nonlocal best
             candidate = None if execution.is_recalled else self._judge_latest()
-            if not isinstance(candidate, HarmfulRace) or _cause_of(candidate.harm) != _cause_of(race.harm):
+            if not isinstance(candidate, HarmfulRace) or candidate.harm.cause != race.harm.cause:
                 return False
             best = candidate
             return True
@@ -267,7 +262,7 @@ class RequestRace:
         return best
 
     def _confirmed(self, race: HarmfulRace) -> HarmfulRace | Rule:
-        """Return the race if it does the same harm again, and with what it does to a later request."""
+        """Run a race again, and return it with what it does to a later request."""
         testbed = self.testbed
         schedule = race.run.execution.schedule
         again = testbed.run_anew(*self._parts, schedule=schedule)
@@ -275,16 +270,15 @@ class RequestRace:
         harm, repeated = (judge_race(run, race.baseline, self.scenario) for run in (race.run, again))
         if isinstance(harm, Rule):
             return harm
-        if isinstance(repeated, Rule) or harm.cause != repeated.cause:
-            return Rule.UNCONFIRMED
-        if (
-            harm.is_only_in_responses
-            and self.scenario is Scenario.DOUBLE_SUBMIT
-            and self._is_guarded_by_session(race.baseline)
-        ):
-            return Rule.SHARED_SESSION
+        is_repeated = isinstance(repeated, Harm) and (harm.cause == repeated.cause or repeated.is_error)
+        if not is_repeated:
+            return replace(race, harm=replace(harm, rule=Rule.UNCONFIRMED))
+        is_double_submit = self.scenario is Scenario.DOUBLE_SUBMIT
+        if harm.is_only_in_responses and is_double_submit and self._is_guarded_by_session(race.baseline):
+            harm = harm.as_note(Rule.SHARED_SESSION)
+
         race = replace(race, harm=harm)
-        if harm.invariant or not (harm.extra or harm.missing):
+        if harm.invariant or harm.is_excused or not (harm.extra or harm.missing):
             return race
         for experiment in (self._with_repeat, self._with_retry, self._with_followers):
             race = experiment(race)
@@ -295,7 +289,7 @@ class RequestRace:
     def _with_repeat(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
         wrong = without_times(race.harm.extra + race.harm.missing)
-        if race.harm.is_damage and all(change.is_numeric for change in wrong):
+        if race.harm.is_damage and all(change.is_quantity for change in wrong):
             return race  # it is an error in any case, and the wrong number describes it best
         first, second = self._parts
         afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)

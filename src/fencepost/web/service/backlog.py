@@ -88,7 +88,7 @@ class OpenJob:
         counts_as_second = job.is_pair or job.is_partner or (job.is_discovered and self.stages == 0)
         turn = 1 if counts_as_second else self.stages
         is_last = job.is_discovered and (job.is_pair or self.stages > 0)
-        return is_last, turn, job.is_of_fixture or job.is_discovered, self.number
+        return is_last, turn, job.is_set_up or job.is_discovered, self.number
 
     def close_checkpoints(self) -> None:
         for checkpoint in self.checkpoints:

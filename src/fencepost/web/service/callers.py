@@ -1,41 +1,95 @@
-"""Leaves a function that a test calls directly to its callers, which may hold a lock or a transaction for it.
+"""Asks the callers of a function that a test calls directly whether they protect it, as with a lock or a transaction.
 
-A request, a task or a command shows how production calls the function, so the function is judged only there.
+A *caller* is any examined unit that makes a write of the function through the same lines. It says nothing about the
+other branches of the function. And that it has passed its own scenarios proves little: a view that locks one harvest
+and then fills a drum survives a double submit, while two harvests still lose an update of the drum.
 
-Another discovered function shows less: two such functions may call each other, or both be an interface. So it vouches
-for the function only as far as it has passed itself. That needs no knowledge of the kind of its lock.
+So a finding of the function is
+
+- dismissed if each caller certainly protects the writes on which the finding rests;
+- a note if each caller may do so;
+- unchanged otherwise, and in particular if one of those writes has no caller.
 """
 
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.obstacles import Unrecorded
 from fencepost.web.data.results import Results
 from fencepost.web.data.rules import Rule
+from fencepost.web.data.writes import DirectCall, ExaminedRun, ExaminedWrite, Protection, Use
+
+_OF_EFFECTS = (Symptom.EFFECT_TWICE, Symptom.EFFECT_BEFORE_COMMIT, Symptom.EFFECT_LOST, Symptom.MAIL_TWICE)
 
 
 def leave_to_callers(results: Results) -> None:
-    """Remove what the results say about a discovered function, as far as its callers say it better."""
-    discovered = {name for name, endpoint in results.endpoints.items() if endpoint.discovered}
-    examined = {name for name in discovered if results.endpoints[name].is_examined}
-    callers = {}
+    """Revise what the results say about each discovered function, as far as its callers vouch for it."""
+    _forget_covered_obstacles(results)
+    findings = []
+    for finding in results.findings:
+        protections = [_protection_of(call, finding, results.examined_runs) for call in finding.direct_calls]
+        protection = max(protections, default=Protection.NONE)
+        if protection is Protection.CERTAIN:
+            results.endpoint(finding.endpoints[0]).dismissals[Rule.SAFE_CALLER] += 1
+        elif protection is Protection.POSSIBLE and finding.is_harmful:
+            findings.append(replace(finding, rule=Rule.CALLER, regression_test=""))
+        else:
+            findings.append(finding)
+    results.findings = findings
+
+
+def _forget_covered_obstacles(results: Results) -> None:
+    """Drop the obstacles of a function if other calls or callers were examined on all writes that those have hidden."""
+    examined = {write.use for run in results.examined_runs for write in run.writes}
+    examined.update(*(endpoint.examined_writes for endpoint in results.endpoints.values()))
     for name, endpoint in list(results.endpoints.items()):
-        if endpoint.discovered is None:
+        if endpoint.discovered is None or not endpoint.missed_writes:
             continue
-        callers[name] = {caller for caller, function in results.calls if function == endpoint.discovered} - {name}
-        if endpoint.discovered in results.reached or (callers[name] & examined and name not in examined):
-            results.remove_endpoint(name)
-
-    examined &= results.endpoints.keys()
-    failed = {(each.endpoints[0], _kind_of(each)) for each in results.findings if _is_own_error(each)}
-    for finding in list(results.findings):
-        for name in finding.endpoints:
-            if any((caller, _kind_of(finding)) not in failed for caller in callers.get(name, set()) & examined):
-                results.findings.remove(finding)
-                results.endpoint(name).dismissals[Rule.SAFE_CALLER] += 1
-                break
+        endpoint.missed_writes = {use for use in endpoint.missed_writes if not any(map(use.is_part_of, examined))}
+        if endpoint.missed_writes:
+            continue
+        endpoint.obstacles = [each for each in endpoint.obstacles if not isinstance(each, Unrecorded)]
+        if not endpoint.is_examined:
+            del results.endpoints[name]
 
 
-def _is_own_error(finding: Finding) -> bool:
-    return len(finding.endpoints) == 1 and (finding.is_harmful or finding.evidence is not None)
+def _protection_of(call: DirectCall, finding: Finding, runs: Sequence[ExaminedRun]) -> Protection:
+    others = [run for run in runs if run.endpoint != call.endpoint]
+    if finding.scenario is Scenario.CRASH:
+        return _against_crash(call, finding, others)
+    protection = min((_against_race(use, others) for use in call.writes), default=Protection.NONE)
+    if finding.scenario is Scenario.PAIR:  # a lock keeps out only the requests that ask for it
+        return min(protection, Protection.POSSIBLE)
+    has_callers = bool(call.writes) and all(_outermost_calls(use, others) for use in call.writes)
+    if finding.is_exception and has_callers:  # a caller may catch it, and try again
+        return max(protection, Protection.POSSIBLE)
+    return protection
 
 
-def _kind_of(finding: Finding) -> tuple[str, bool]:
-    return finding.subject, finding.scenario is Scenario.CRASH
+def _against_race(use: Use, runs: Sequence[ExaminedRun]) -> Protection:
+    return min((write.protection for write in _outermost_calls(use, runs)), default=Protection.NONE)
+
+
+def _outermost_calls(use: Use, runs: Sequence[ExaminedRun]) -> list[ExaminedWrite]:
+    """Return the writes of callers that include this one. A discovered caller gives way to its own callers."""
+    found = [(run, write) for run in runs for write in run.writes if use.is_part_of(write.use)]
+
+    def has_caller(write: ExaminedWrite) -> bool:
+        return any(write.use != other.use and write.use.is_part_of(other.use) for _, other in found)
+
+    return [write for run, write in found if not (run.is_discovered and has_caller(write))]
+
+
+def _against_crash(call: DirectCall, finding: Finding, runs: Sequence[ExaminedRun]) -> Protection:
+    """Judge by the callers that make all of the writes. Their own crashes were tried, with their own retries."""
+    transactions = []
+    for run in runs:
+        matches = [_outermost_calls(use, [run]) for use in call.writes]
+        if matches and all(matches):
+            transactions.append({write.committed for writes in matches for write in writes})
+    if not transactions:
+        return Protection.NONE
+    is_atomic = all(len(each) == 1 for each in transactions)
+    return Protection.CERTAIN if is_atomic and finding.symptom not in _OF_EFFECTS else Protection.POSSIBLE

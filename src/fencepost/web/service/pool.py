@@ -6,14 +6,13 @@ among the best that the budget allows. The last ones get theirs when the tests h
 
 The pairs are ranked breadth first: each subject of a conflict, such as a column, gets a pair before any gets a second.
 Among equals, the endpoints go first that have been in the fewest pairs.
-A line that saves a whole row conflicts with every other writer of that table, and gets only one.
 
 Invariants
 ----------
 - The choice depends only on the order in which the requests are added.
 - Two endpoints are paired at most once.
 - Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
-- Each pair with a conflict is chosen, or is counted in ``left_out``, or is another one of the same saving line.
+- Each pair with a conflict is chosen, or is counted in ``left_out``.
 """
 
 from collections import Counter
@@ -83,18 +82,14 @@ class Pool:
         self._requests = 0
         self._conflicts: dict[Choice, list[Conflict]] = {}
         """The conflicts between the members."""
-        self._seen: dict[Pair, set[Conflict]] = {}
-        """The conflicts between any two requests so far."""
+        self._seen: set[Pair] = set()
+        """The pairs of any two requests so far that have a conflict."""
         self._taken: set[Pair] = set()
         self._turns: Counter[Conflict] = Counter()
 
     @property
     def left_out(self) -> set[Pair]:
-        return {
-            pair
-            for pair, found in self._seen.items()
-            if pair not in self._taken and any(_is_open(each, self._turns) for each in found)
-        }
+        return self._seen - self._taken
 
     def exclude(self, pair: Pair) -> None:
         """Never choose this pair. It is of one test, and is raced whatever the budget is."""
@@ -105,8 +100,8 @@ class Pool:
         assert member.footprint is not None  # without one, a request does not get here
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
-            if found := _conflicts(entry, earlier):
-                self._seen.setdefault(pair_of(entry.endpoint, earlier.endpoint), set()).update(found)
+            if _conflicts(entry, earlier):
+                self._seen.add(pair_of(entry.endpoint, earlier.endpoint))
         for other, earlier in self._members.items():
             if found := _conflicts(entry, earlier):
                 self._conflicts[member, other] = found
@@ -139,7 +134,6 @@ class Pool:
                 for choice, found in self._conflicts.items()
                 if _pair(choice) not in taken
                 for conflict in found
-                if _is_open(conflict, turns)
             ]
             if not options:
                 break
@@ -162,11 +156,6 @@ class Pool:
         del self._members[member]
         self._conflicts = {choice: found for choice, found in self._conflicts.items() if member not in choice}
         member.checkpoint.close()
-
-
-def _is_open(conflict: Conflict, turns: Counter[Conflict]) -> bool:
-    """Return whether a conflict may get another pair. A line that saves a whole row gets only one."""
-    return conflict.kind is not ConflictKind.WHOLE_ROW or not turns[conflict]
 
 
 def _rank(

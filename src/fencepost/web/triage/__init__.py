@@ -11,8 +11,9 @@ The invariants are:
 
 - Nothing is dropped in silence. Each rejected outcome yields a ``Harm``, or a ``Rule`` by which the caller counts it.
 - A harm is a note until ``Harm.shown_by`` gives it a proof, or the user raises its symptom.
-- A name may make a note of a harm, but never dismiss it. What is set aside as a log for its name is compared in a
-  second pass. Only the user's declarations, and Django's session tables, are left out for good.
+- A guess may rank a harm, but only a proof or the user may dismiss one. What is set aside as a log for its name is
+  compared in a second pass. Only the user's declarations, and Django's session tables, are left out for good.
+- A harm that one of the ``EXCUSES`` ranks gives way to any other, and no later request is asked about it.
 - ``accepted-twice`` needs a serial run that refuses one request, and two requests that each go through with it.
 - A harm keeps all of its ``extra`` and ``missing`` changes, so that a later request can still change its rank.
 

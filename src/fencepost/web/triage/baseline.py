@@ -13,7 +13,7 @@ from typing import Self
 
 from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.data.units import Words
+from fencepost.web.data.units import Ending, Words
 from fencepost.web.execution.actors import ActorPart, ActorResult
 from fencepost.web.execution.changes import Changes, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
@@ -148,6 +148,22 @@ class Baseline:
     def accepted(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it got the response that it gets by itself."""
         return [answer.is_given_by(result) for answer, result in zip(self.answers, run.results, strict=False)]
+
+    def refused(self, run: RequestRun) -> list[bool]:
+        """Return for A and for B whether it may count as not having run.
+
+        Not every unusual response is a refusal. A view may answer 201 if it creates a line in a cart, and 200 if it
+        raises the quantity of that line.
+        """
+        accepted = self.accepted(run)
+        return [not accepted[actor] and not self._works_with(run.outlines[actor], actor) for actor in (0, 1)]
+
+    def _works_with(self, outline: str, actor: int) -> bool:
+        """Return whether a request that comes second gets this response, and does some work with it."""
+        serial = self.serial[1 - actor]
+        response = serial.results[actor].response
+        is_success = response is not None and response.ending is Ending.ACCEPTED and response.outline == outline
+        return is_success and not _writes_nothing(self.alone[actor], self.alone[1 - actor], serial, actor)
 
     @property
     def refuses_second(self) -> bool:

@@ -74,26 +74,42 @@ def judge_crash(runs: CrashRuns) -> Judgment | None:
 
 
 def _judge_outcome(runs: CrashRuns) -> Judgment | None:
-    judgment = _judge(runs)
-    if not isinstance(judgment, Harm) and isinstance(in_logs := _harm_to_rows(runs.with_logs()), Harm):
-        judgment = in_logs.as_note(Rule.LOG)
-    if judgment is None:
+    harm = _judge(runs)
+    if harm is None or harm.is_excused:
+        in_logs = _harm_to_rows(runs.with_logs())
+        if in_logs and not _is_atomic(runs.with_logs()):
+            harm = in_logs.as_note(Rule.LOG)
+    if harm is None:
         is_correct = runs.retried.declared_changes in (runs.once.declared_changes, runs.twice.declared_changes)
         return None if is_correct else Rule.DECLARED
-    return Rule.FAILED_LOGIN if _is_failed_login(runs) else judgment
+    return replace(harm, rule=Rule.FAILED_LOGIN) if _is_failed_login(runs) else harm
 
 
-def _judge(runs: CrashRuns) -> Judgment | None:
-    def proven(judgment: Judgment | None) -> Judgment | None:
-        if not isinstance(judgment, Harm):
-            return judgment
+def _judge(runs: CrashRuns) -> Harm | None:
+    def proven(harm: Harm | None) -> Harm | None:
+        if harm is None or harm.is_excused:
+            return harm
         correct = [runs.once, runs.twice] if runs.may_count_twice else [runs.once]
-        return judgment.shown_by(proof_of_crash(judgment, runs.recording, runs.retried, correct))
+        return harm.shown_by(proof_of_crash(harm, runs.recording, runs.retried, correct))
 
-    judgment = worst(map(proven, [_harm_to_rows(runs), _harm_to_outside(runs)]))
+    in_rows = _harm_to_rows(runs)
+    if in_rows and _is_atomic(runs):
+        in_rows = in_rows.as_note(Rule.ATOMIC_CRASH)
+    harm = worst(map(proven, [in_rows, _harm_to_outside(runs)]))
     if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
-        return _as_broken_by_crash(judgment, runs)
-    return judgment
+        return _as_broken_by_crash(harm, runs)
+    return harm
+
+
+def _is_atomic(runs: CrashRuns) -> bool:
+    """Return whether a crash has left all of the rows, or has left none and the retry is told that it has failed.
+
+    A view may mark an event as handled in Redis, and crash before its transaction. If the retry then answers 200 and
+    stores nothing, the event is lost.
+    """
+    if not runs.crashed.changes:
+        return runs.retried.outlines[-1] != runs.once.outlines[0]
+    return runs.may_count_twice and not runs.once.changes - runs.crashed.changes
 
 
 def _is_failed_login(runs: CrashRuns) -> bool:
@@ -112,13 +128,13 @@ def _may_break(runs: CrashRuns) -> bool:
     return is_halfway or any(CACHED_FOR_GOOD in action.marks for action in runs.crashed.execution.actions)
 
 
-def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
+def _as_broken_by_crash(harm: Harm | None, runs: CrashRuns) -> Harm:
     """Return the harm of a crash that breaks the endpoint.
 
     If the request has set a flag that it would have cleared again, that is the cause.
     """
     crashed = runs.crashed
-    broken = as_broken(judgment, crashed)
+    broken = as_broken(harm if harm and not harm.is_excused else None, crashed)
     lasting = {change.cell for change in runs.once.changes}
     flags = {
         change.table for change in crashed.changes if change.verb is ChangeType.UPDATE and change.cell not in lasting
@@ -126,12 +142,10 @@ def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
     return replace(broken, subject=first_written(crashed, flags), is_stuck=True) if flags else broken
 
 
-def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
-    changes, once, twice, crashed = (run.changes for run in (runs.retried, runs.once, runs.twice, runs.crashed))
+def _harm_to_rows(runs: CrashRuns) -> Harm | None:
+    changes, once, twice = (run.changes for run in (runs.retried, runs.once, runs.twice))
     if changes == once or (runs.may_count_twice and changes == twice):
         return None
-    if not crashed or (runs.may_count_twice and not once - crashed):
-        return Rule.ATOMIC_CRASH
     counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
     expected = twice if runs.may_count_twice and counts_as_second else once
     extra, missing = changes - expected, expected - changes
@@ -142,14 +156,14 @@ def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
     unwritten = without_values(once) - without_values(changes)
     if lost := Counter(change for change in without_times(missing) if Change(change.verb, *change.cell) in unwritten):
         return harm(Symptom.HALF_DONE, runs.once, lost)
-    if numbers := Counter(change for change in extra if change.is_numeric):
+    if numbers := Counter(change for change in extra if change.is_quantity):
         return harm(Symptom.APPLIED_TWICE, runs.once, numbers)
     if extra:
         return harm(Symptom.LEFTOVERS, runs.retried, extra)
     return harm(Symptom.HALF_DONE, runs.once, missing)
 
 
-def _harm_to_outside(runs: CrashRuns) -> Judgment | None:
+def _harm_to_outside(runs: CrashRuns) -> Harm | None:
     crashed, retried, once = runs.crashed, runs.retried, runs.once
     if runs.may_count_twice and crashed.changes == once.changes and retried.changes != once.changes:
         return None  # the retry counts as a second request, as it would if only the response had been lost
@@ -165,4 +179,8 @@ def _harm_to_outside(runs: CrashRuns) -> Judgment | None:
             return Harm(Symptom.MAIL_TWICE, effect.call.name, effect=effect)
     if lost := lost_effects(retried, attempts, once):
         return Harm(Symptom.EFFECT_LOST, lost[0].call.name, effect=lost[0])
-    return Rule.REQUEUED if repeated else None
+    if not repeated:
+        return None
+    effect = min(repeated, key=lambda each: each.kind is EffectKind.MAIL)
+    symptom = Symptom.MAIL_TWICE if effect.kind is EffectKind.MAIL else Symptom.EFFECT_TWICE
+    return Harm(symptom, effect.call.name, effect=effect, rule=Rule.REQUEUED)

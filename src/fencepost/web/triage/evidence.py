@@ -60,7 +60,7 @@ def proof_of_crash(
     proofs += [
         Proof(Evidence.WRONG_VALUE, change)
         for change in sorted(harm.extra)
-        if change.is_numeric and not values.is_bookkeeping(change, [once], changes, once)
+        if values.is_amount(change, recording.time) and not values.is_bookkeeping(change, [once], changes, once)
     ]
     proofs += [
         Proof(Evidence.DOUBLE_GAIN, row)
@@ -193,7 +193,7 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
             is_wrong = (
                 (are_accepted and change.cell not in written and _is_decision(change, baseline))
                 or values.is_computed(change, alone, [race, *baseline.serial])
-                or (change.is_numeric and values.is_computed(change, alone, baseline.repeats.values()))
+                or (change.is_quantity and values.is_computed(change, alone, baseline.repeats.values()))
             )
         if is_wrong:
             yield change
@@ -220,7 +220,7 @@ def _is_information(missing: Change, recording: RecordedUnit, retried: RequestRu
         return False
     if values.is_bookkeeping(missing, [once], changes, once):
         return False
-    if missing.is_numeric or values.amounts_of(missing):
+    if values.is_amount(missing, recording.time) or values.amounts_of(missing):
         return True
     overwritten = {change.before for change in changes if change.verb is ChangeType.UPDATE} - {NULL, TIME, "t", "f"}
     cells = missing.content if missing.verb is ChangeType.INSERT else {missing.column: missing.after}

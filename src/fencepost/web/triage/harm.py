@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
 from fencepost.races.statements import Statement
 from fencepost.web.data.options import Declarations
-from fencepost.web.data.rules import Evidence, Rank, Rule
+from fencepost.web.data.rules import EXCUSES, Evidence, Rank, Rule
 from fencepost.web.data.units import Reason
 from fencepost.web.execution.changes import Change, Changes, without_times
 from fencepost.web.execution.testbed import RequestRun
@@ -81,7 +81,16 @@ class Harm:
 
     @property
     def cause(self) -> Hashable:
-        return self.symptom, self.subject, self.rule.rank, self.invariant
+        """A key that is equal for the outcomes of which only one is followed up.
+
+        Errors are alike if they have the same consequence, as when each of five crash points loses the same row. Any
+        note may still turn out to matter, so notes are alike only in the same columns. So are lost updates: a request
+        may lose those of two columns in two windows, and if one is accepted, the other must still show.
+        """
+        if not self.is_error or self.symptom is Symptom.LOST_UPDATE:
+            return self.symptom, self.subject, self.rule, self.affects
+        shown_in = self.proof.change.name if self.proof and self.proof.change else self.subject
+        return self.symptom, shown_in, self.rule, self.invariant
 
     @property
     def affects(self) -> frozenset[str]:
@@ -94,19 +103,40 @@ class Harm:
             names.add(f"invariant {self.invariant}")
         return frozenset(names or {self.subject})
 
+    @property
+    def is_excused(self) -> bool:
+        return self.rule in EXCUSES
+
+    def covers(self, other: Self) -> bool:
+        """Return whether a finding of this harm says all that a finding of another harm would."""
+        is_as_bad = self.is_error or self.rule is other.rule
+        return (
+            is_as_bad
+            and (self.symptom, self.subject) == (other.symptom, other.subject)
+            and self.affects >= other.affects
+        )
+
     def shown_by(self, proof: Proof | None) -> Self:
         """Return the harm as an error if there is a proof, and otherwise unchanged."""
-        return replace(self, proof=proof, rule=self._rule_as_error) if proof else self
+        if proof is None:
+            return self
+        rests_on_name = self.effect is not None and self.effect.is_guess and proof.evidence is not Evidence.STAYS_BROKEN
+        return replace(self, proof=proof, rule=Rule.MOCKED_EFFECT if rests_on_name else self._rule_as_error)
 
     def as_note(self, rule: Rule) -> Self:
         """Return the harm without its proof, which this rule refutes."""
         return replace(self, proof=None, rule=rule)
 
+    def lowered(self, rule: Rule) -> Self:
+        """Return an error as a note that keeps its proof, because this rule doubts that production can get there."""
+        return replace(self, rule=rule) if self.is_error else self
+
     def as_configured(self, declarations: Declarations) -> Self:
         """Return the harm with the rank that the user has given to its symptom, if any."""
-        if self.symptom in declarations.notes and self.is_error:
-            return replace(self, rule=Rule.LOWERED)
-        if self.symptom in declarations.errors and self.rule in (Rule.NO_EVIDENCE, Rule.REPAIRED):
+        if self.symptom in declarations.notes:
+            return self.lowered(Rule.LOWERED)
+        lacks_only_evidence = self.rule in {Rule.NO_EVIDENCE, Rule.REPAIRED, Rule.MOCKED_EFFECT, *EXCUSES}
+        if self.symptom in declarations.errors and lacks_only_evidence:
             return replace(self, rule=self._rule_as_error)
         return self
 
@@ -121,20 +151,14 @@ Judgment = Harm | Rule
 """What triage makes of a rejected outcome: a harm, or the rule that dismisses it."""
 
 
-def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
-    """Return the most severe judgment.
+def worst(harms: Iterable[Harm | None]) -> Harm | None:
+    """Return the most severe harm. The rank goes before the symptom, so that a note hides no error."""
 
-    The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first.
-    """
+    def mildness(harm: Harm) -> tuple[Rank, bool, bool, bool, int]:
+        is_conspicuous = harm.is_error or harm.is_exception or harm.symptom.is_harmful
+        return harm.rule.rank, harm.proof is None, harm.is_excused, not is_conspicuous, harm.symptom.rank
 
-    def mildness(judgment: Judgment) -> tuple[Rank, bool, int]:
-        if isinstance(judgment, Rule):
-            return judgment.rank, True, 0
-        is_conspicuous = judgment.is_error or judgment.is_exception or judgment.symptom.is_harmful
-        return judgment.rule.rank, not is_conspicuous, judgment.symptom.rank
-
-    found = [judgment for judgment in judgments if judgment is not None]
-    return min(found, key=mildness) if found else None
+    return min(filter(None, harms), key=mildness, default=None)
 
 
 def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
@@ -173,7 +197,7 @@ def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
 def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
     """Return the harm of a run that has broken an invariant. The user's word goes before any rule of triage."""
     name = min(run.violations)
-    if isinstance(judgment, Harm) and judgment.subject in run.observation.changed_tables:
+    if isinstance(judgment, Harm) and not judgment.is_excused and judgment.subject in run.observation.changed_tables:
         harm = Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
     else:
         subject = first_written(run, tables_of(run.changes) or run.observation.changed_tables)

@@ -8,7 +8,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.rules import Rule
-from fencepost.web.data.units import Intent, Reason
+from fencepost.web.data.units import Ending, Intent, Reason
 from fencepost.web.execution.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import EffectKind
@@ -16,6 +16,7 @@ from fencepost.web.triage.baseline import Baseline
 from fencepost.web.triage.evidence import gains_beyond_rows, proof_of_race
 from fencepost.web.triage.failures import failure_of, locked_by
 from fencepost.web.triage.harm import (
+    THE_CACHE,
     Harm,
     Judgment,
     as_violation,
@@ -36,49 +37,90 @@ def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judg
 
 
 def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
-    judgment = _judge(race, baseline, scenario)
-    if isinstance(judgment, Harm):
-        return judgment
+    harm = _judge(race, baseline, scenario)
+    if harm and not harm.is_excused:
+        return harm
     in_logs = _judge(race.with_logs(), baseline.with_logs(), scenario)
-    if isinstance(in_logs, Harm):
+    if in_logs and not in_logs.is_excused:
         return in_logs.as_note(Rule.LOG)
-    if judgment is not None:
-        return judgment
-    if not all(baseline.accepted(race)) and all(race.outlines != run.outlines for run in baseline.serial):
-        return Rule.CLEAN_REFUSAL
-    if all(race.declared_changes != run.declared_changes for run in baseline.serial):
-        return Rule.DECLARED
-    return Rule.SHARED_SESSION if baseline.accepts_too_many(race) else Rule.INCIDENTAL
+    return harm or in_logs or _judge_without_symptom(race, baseline)
 
 
-def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
-    def proven(judgment: Judgment | None) -> Judgment | None:
-        if not isinstance(judgment, Harm):
-            return judgment
-        return judgment.shown_by(proof_of_race(judgment, race, baseline, scenario))
+def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Harm | None:
+    def proven(harm: Harm | None) -> Harm | None:
+        if harm is None or harm.is_excused:
+            return harm
+        return harm.shown_by(proof_of_race(harm, race, baseline, scenario))
 
     found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
-    judgment = worst(map(proven, [*found, *_compare_rows(race, baseline, scenario)]))
+    harm = worst(map(proven, [*found, *_compare_rows(race, baseline, scenario)]))
     if not baseline.accepts_too_many(race):
-        return judgment
+        return harm
     if _one_gives_way(race, baseline):
-        return worst([judgment, Rule.NO_GAIN])
+        return worst([harm, Harm(Symptom.ACCEPTED_TWICE, _first_changed(race), rule=Rule.NO_GAIN)])
+
     has_more_rows = inserted_tables(race.changes) - inserted_tables(baseline.serial[0].changes)
     if has_more_rows or (race.changes and gains_beyond_rows(race, baseline, scenario)):
-        return worst([proven(_gained_twice(race, baseline)), judgment])
+        return worst([proven(_gained_twice(race, baseline)), harm])
     claim = proven(_claimed_twice(race, baseline))
     # Other harm of the same rank says more than a claim, which shows only in the responses.
-    if isinstance(claim, Harm) and isinstance(judgment, Harm) and judgment.rule.rank <= claim.rule.rank:
-        return judgment
-    return worst([judgment, claim])
+    if claim and harm and not harm.is_excused and harm.rule.rank <= claim.rule.rank:
+        return harm
+    return worst([harm, claim])
+
+
+def _judge_without_symptom(race: RequestRun, baseline: Baseline) -> Judgment:
+    """Dismiss a race whose rows and effects look correct, if its responses and its references agree with them."""
+    if baseline.accepts_too_many(race):
+        return Harm(Symptom.ACCEPTED_TWICE, _first_changed(race), rule=Rule.SHARED_SESSION)
+
+    with_same_rows = [run for run in baseline.serial if run.linked_changes == race.linked_changes]
+    if explaining := [run for run in with_same_rows if run.outlines == race.outlines]:
+        is_declared = all(run.declared_changes != race.declared_changes for run in explaining)
+        return Rule.DECLARED if is_declared else Rule.INCIDENTAL
+    if _is_clean_refusal(race, baseline):
+        return Rule.CLEAN_REFUSAL
+
+    expected = baseline.nearest(race.changes).changes
+    extra, missing = race.changes - expected, expected - race.changes
+    subject = first_written(race, tables_of(extra + missing)) or _first_changed(race)
+    return Harm(Symptom.NOT_SERIALIZABLE, subject, extra, missing)
+
+
+def _is_clean_refusal(race: RequestRun, baseline: Baseline) -> bool:
+    """Return whether only the other request has left rows, and nobody counts on the work of the one that was refused.
+
+    A caller who gets a 409 can try again. A task that gives up, or a view that answers 200 without doing its work, has
+    lost that work, unless a serial run refuses it, too.
+    """
+    refused = baseline.refused(race)
+    losers = [actor for actor in (0, 1) if refused[actor]]
+    if len(losers) == 1:
+        serial = baseline.serial[1 - losers[0]]  # a refusal may store that it has happened
+        allowed = [baseline.alone[1 - losers[0]], *([serial] if baseline.refused(serial) == refused else [])]
+        leaves_nothing = any(run.linked_changes == race.linked_changes for run in allowed)
+    else:
+        leaves_nothing = bool(losers) and not race.changes
+
+    def knows_or_loses_nothing(actor: int) -> bool:
+        response = race.results[actor].response
+        has_caller = baseline.parts[actor].replayer.recording.kind.has_caller
+        is_told = response is not None and response.ending is not Ending.ACCEPTED and has_caller
+        return is_told or without_times(race.changes) == without_times(baseline.serial[1 - actor].changes)
+
+    return leaves_nothing and all(map(knows_or_loses_nothing, losers))
+
+
+def _first_changed(race: RequestRun) -> str:
+    return first_written(race, tables_of(race.changes) or race.observation.changed_tables) or THE_CACHE
 
 
 def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
     """Return the changes of each correct outcome. A request that was refused may count as not having run."""
-    accepted = baseline.accepted(race)
+    refused = baseline.refused(race)
     allowed = [run.changes for run in baseline.serial]
-    allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if not accepted[actor]]
-    return allowed if any(accepted) else [*allowed, Counter()]
+    allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if refused[actor]]
+    return [*allowed, Counter()] if all(refused) else allowed
 
 
 def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
@@ -112,7 +154,7 @@ def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
     return Harm(Symptom.ACCEPTED_TWICE, subject, extra, missing, former_subject=first_written(race, written))
 
 
-def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
+def _claimed_twice(race: RequestRun, baseline: Baseline) -> Harm | None:
     """Judge two requests that have both made the write that should stop the second. Only the responses show it."""
     changes = race.changes
     updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
@@ -121,12 +163,12 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
-    if baseline.recording.intent is Intent.DELETE and refusal.reason is not Reason.TOO_LATE:
-        return Rule.REPEATED_DELETE
-    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables))
+    is_repeated_delete = baseline.recording.intent is Intent.DELETE and refusal.reason is not Reason.TOO_LATE
+    rule = Rule.REPEATED_DELETE if is_repeated_delete else Rule.NO_EVIDENCE
+    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
 
 
-def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Sequence[Judgment]:
+def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Sequence[Harm]:
     """Return the symptoms in the rows. There are several if it takes their evidence to choose between them."""
     changes = race.changes
     expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
@@ -143,7 +185,7 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> S
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
     alone = [run.changes for run in baseline.alone]
-    numbers = Counter(change for change in extra if change.is_numeric and not any(change in each for each in alone))
+    numbers = Counter(change for change in extra if change.is_quantity and not any(change in each for each in alone))
     found = [harm(Symptom.APPLIED_TWICE, numbers)] if numbers else []
     if surplus := inserted_tables(changes) - inserted_tables(expected):
         found.append(Harm(Symptom.DUPLICATE_ROWS, first_written(race, surplus), extra, missing))
@@ -151,7 +193,7 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> S
     if found:
         return found
     if scenario is Scenario.DOUBLE_SUBMIT and changes == alone[0]:
-        return [Rule.SECOND_CLICK]
+        return [harm(Symptom.LOST_UPDATE, extra + missing).as_note(Rule.SECOND_CLICK)]
     if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
     return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
@@ -159,7 +201,7 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> S
 
 def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
     """Return whether a request of a race has stopped before its work was done."""
-    return not baseline.accepted(race)[actor] and not is_only_redirected_elsewhere(race, actor, baseline.alone[actor])
+    return baseline.refused(race)[actor] and not is_only_redirected_elsewhere(race, actor, baseline.alone[actor])
 
 
 def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:
@@ -170,7 +212,7 @@ def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missi
 
     for change in sorted(missing):
         # If a user asks for the same text or flag twice, it does not matter which request wins.
-        counts = change.is_numeric or (change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
+        counts = change.is_quantity or (change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
         is_overwritten = any(value_in(changes, change) == value_in(run.changes, change) for run in baseline.alone)
         if counts and is_overwritten:
             return change

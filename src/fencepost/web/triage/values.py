@@ -8,6 +8,7 @@
 - A *detail* is a new row that belongs to another new row. It is one too many only if its parent is.
 """
 
+import datetime as dt
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from decimal import Decimal
@@ -15,6 +16,7 @@ from decimal import Decimal
 from fencepost.races.statements import Statement
 from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.changes import (
+    DATE,
     NULL,
     NUMBER,
     TIME,
@@ -22,7 +24,6 @@ from fencepost.web.execution.changes import (
     Changes,
     ChangeType,
     assigned_columns,
-    cells_of,
     is_random,
     name_of_row,
     row_key,
@@ -38,16 +39,23 @@ _WHERE = re.compile(r"\bWHERE\b", re.IGNORECASE)
 
 
 def is_typed(column: str, text: str, typed: Words) -> bool:
-    """Return whether a payload has a value. A flag or an empty value is known only by the name of its field."""
+    """Return whether a payload has a value. A flag, a date or an empty value is known by the name of its field."""
+    field = column.removesuffix("_id")
+    has_field = words_in(field) <= typed or field.replace("_", "").lower() in typed
     if text in (*_BOOLEANS, NULL, TIME) or is_random(text):
-        field = column.removesuffix("_id")
-        return words_in(field) <= typed or field.replace("_", "").lower() in typed
-    return words_in(text) <= typed
+        return has_field
+    return words_in(text) <= typed or (has_field and bool(DATE.fullmatch(text)))
 
 
 def is_state(change: Change) -> bool:
-    """Return whether an update sets a flag, a number or a status, rather than a reference, a time or free text."""
-    return not change.is_reference and bool(_STATE.fullmatch(change.after))
+    """Return whether an update sets a flag, a status or a quantity, rather than a reference, the clock or free text."""
+    return not change.is_reference and (change.is_date or bool(_STATE.fullmatch(change.after)))
+
+
+def is_amount(change: Change, now: float) -> bool:
+    """Return whether an update sets a quantity. A day that is today in some time zone comes from the clock."""
+    today = dt.datetime.fromtimestamp(now, dt.UTC).date()
+    return change.is_quantity and change.after not in [str(today + dt.timedelta(days)) for days in (-1, 0, 1)]
 
 
 def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[RequestRun]) -> bool:
@@ -63,10 +71,12 @@ def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[
 
 
 def has_computed_number(row: Change, alone: Sequence[RequestRun]) -> bool:
-    """Return whether a new row has a number, such as that of an invoice, that no request stores by itself."""
+    """Return whether a new row has a date or a number, as of an invoice, that no request stores by itself."""
     usual = [each.content for run in alone for each in run.changes if each.table == row.table and each.content]
     numbered = {
-        path: text for path, text in row.content.items() if _SERIAL_NUMBER.fullmatch(text) and not is_position(path)
+        path: text
+        for path, text in row.content.items()
+        if (_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text)) and not is_position(path)
     }
     return bool(usual) and any(all(each.get(path) != text for each in usual) for path, text in numbered.items())
 
@@ -180,6 +190,6 @@ def _places_left_or_taken(table: str, column: str, run: RequestRun, shifted: Col
     """Yield the values of the rows that are added to a list, deleted from it, or moved to another one."""
     key = row_key(run.testbed.seed.catalog.tables[table])
     for row in run.state.added + run.state.removed:
-        cells = cells_of(row)
+        cells = dict(row.cells)
         if row.table == table and column in cells and name_of_row(cells, key) not in shifted:
             yield cells[column]

@@ -42,6 +42,14 @@ async def take_fare(session, boat):
     await session.flush()
 
 
+def burn_fuel(session):
+    session.get(Boat, 1).fuel -= 1
+
+
+def give_tip(boat):
+    boat.coins += 1
+
+
 @router.post("/seats", status_code=201)
 async def book(session=Depends(object)):  # noqa: B008 - as FastAPI is used
     if (await session.get(Boat, 1)).seats < 1:

@@ -34,6 +34,11 @@ def test_a_detached_instance(session, boat):
     ferry.count_repair(session, boat)
 
 
+def test_a_function_that_leaves_the_flush_to_its_caller(session, boat):
+    ferry.burn_fuel(session)
+    session.commit()
+
+
 @pytest.mark.parametrize("is_route", [False, True])
 def test_a_coroutine(tmp_path, boat, is_route):
     async def run():
@@ -43,6 +48,8 @@ def test_a_coroutine(tmp_path, boat, is_route):
                 await ferry.book(session)
             else:
                 await ferry.take_fare(session, await session.get(ferry.Boat, boat.id))
+                ferry.give_tip(await session.get(ferry.Boat, boat.id))
+                await session.commit()
         await engine.dispose()
 
     asyncio.run(run())

@@ -4,13 +4,13 @@ import contextlib
 import functools
 import inspect
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import Enum, auto
-from types import FunctionType, MethodType
+from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any
 
 from fencepost.program.call_sites import is_module_under_test
-from fencepost.web.data.project import is_library_file, is_set_up_file, is_test_file
+from fencepost.web.data.project import is_library_file, is_migration_file, is_test_file
 
 _ASGIREF_ADAPTERS = {"SyncToAsync": "func", "AsyncToSync": "awaitable"}
 """The attribute with the function of each class."""
@@ -23,20 +23,36 @@ class Owner(Enum):
     TESTS = auto()
     FENCEPOST = auto()
     OTHER = auto()
-    """A library, a factory or a migration."""
+    """A library or a migration."""
 
 
 def owner_of(function: FunctionType, test_file: str) -> Owner:
-    path = function.__code__.co_filename
-    module = str(function.__globals__.get("__name__"))
+    return _owner_of(function.__code__.co_filename, function.__globals__, test_file)
+
+
+def owner_of_frame(frame: FrameType, test_file: str) -> Owner:
+    return _owner_of(frame.f_code.co_filename, frame.f_globals, test_file)
+
+
+def _owner_of(path: str, namespace: Mapping[str, object], test_file: str) -> Owner:
+    module = str(namespace.get("__name__"))
     if path == test_file:
         return Owner.TESTS
     if module.startswith("fencepost.web."):
         return Owner.FENCEPOST
     is_under_test = module in sys.modules and is_module_under_test(sys.modules[module])
-    if not is_under_test or path.startswith("<") or is_library_file(path) or is_set_up_file(path):
+    if not is_under_test or path.startswith("<") or is_library_file(path) or is_migration_file(path):
         return Owner.OTHER
     return Owner.TESTS if is_test_file(path) else Owner.APPLICATION
+
+
+def is_nested(code: CodeType) -> bool:
+    """Return whether a function is defined in another, as the wrapper of a decorator is."""
+    return "<locals>" in code.co_qualname
+
+
+def dotted_name(code: CodeType, namespace: Mapping[str, object]) -> str:
+    return f"{namespace.get('__name__')}.{code.co_qualname.replace('.<locals>', '')}"
 
 
 def functions_behind(callee: object) -> list[FunctionType]:
@@ -64,6 +80,8 @@ def _wrapped_by(callee: Any) -> Iterator[object]:
 
 def _decorated_by(function: FunctionType) -> Iterator[object]:
     """Yield what a function may decorate. A decorator without ``functools.wraps`` has it only in its closure."""
+    if "hypothesis" in vars(function):  # `@given`
+        yield getattr(vars(function)["hypothesis"], "inner_test", None)
     if "__wrapped__" in vars(function):
         yield vars(function)["__wrapped__"]
     else:

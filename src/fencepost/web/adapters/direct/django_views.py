@@ -28,12 +28,12 @@ from fencepost.web.adapters.frameworks.django import payload_of_request, respons
 from fencepost.web.adapters.orms.base import RowGone
 from fencepost.web.adapters.stacks import passing_to_threads
 from fencepost.web.adapters.tasks.base import recording
-from fencepost.web.data.obstacles import Unsuitable
+from fencepost.web.data.obstacles import Unrecorded
 from fencepost.web.data.units import FunctionName, Production, Record
 
 MODULE = "django.test.client"
 
-UNRECORDED = Unsuitable("is a view that a fixture or a library calls directly; call it from the test itself")
+UNRECORDED = Unrecorded("is a view that a fixture or a library calls directly; call it from the test itself")
 
 _PATH_PARAMETERS = (str, int, UUID, type(None))
 

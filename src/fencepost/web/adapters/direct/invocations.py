@@ -18,7 +18,7 @@ from types import FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from fencepost.program.call_sites import CallSite, CallStack, is_module_under_test
-from fencepost.web.adapters.direct.callees import closure_of, is_async, without_adapter
+from fencepost.web.adapters.direct.callees import closure_of, dotted_name, is_async, without_adapter
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms import django_instances, sqlalchemy_instances
 from fencepost.web.adapters.orms.django_instances import DjangoInstances
@@ -50,11 +50,12 @@ class Invocation:
     typed_words: Words = field(default=Words(), init=False)
     _django: DjangoInstances = field(default_factory=DjangoInstances, init=False)
     _sqlalchemy: list[SqlAlchemyInstance] = field(default_factory=list, init=False)
+    _has_async_session: bool = field(default=False, init=False)
 
     @property
     def name(self) -> str:
         assert self.function is not None
-        return f"{self.function.__globals__.get('__name__')}.{self.name_in_stacks.name.replace('.<locals>', '')}"
+        return dotted_name(self.function.__code__, self.function.__globals__)
 
     @property
     def name_in_stacks(self) -> FunctionName:
@@ -66,6 +67,7 @@ class Invocation:
         objects = _reachable([without_adapter(self.callee), *self.arguments, *self.options.values()])
         self._django = DjangoInstances(objects)
         self._sqlalchemy = [SqlAlchemyInstance(each) for each in objects if sqlalchemy_instances.is_stored(each)]
+        self._has_async_session = any(map(sqlalchemy_instances.needs_event_loop, objects))
         unsaved = [*self._django.unsaved_changes, *(each.unsaved_changes for each in self._sqlalchemy)]
         entered = _reachable([*self.arguments, self.options, *unsaved])
         self.typed_words = words_in(" ".join(str(each) for each in entered if type(each) in (str, int, float, Decimal)))
@@ -73,10 +75,10 @@ class Invocation:
     def replay(self, production: Production, decorate: Callable[[Any], Any] = lambda callee: callee) -> Any:
         """Load the instances, make the call, and commit a session that the function leaves to its caller."""
         callee = decorate(without_adapter(self.callee))
-        with on_behalf_of(self._definition()), self._django.callers_transaction():
+        with on_behalf_of(self._definition()), self._django.callers_transaction(production):
             self._django.load()
             steps = self._steps(callee, production)
-            if is_async(callee):
+            if is_async(callee) or self._has_async_session:
                 return run_in_new_loop(django_instances.with_own_thread(steps), copy_context())
             return _run_without_loop(steps)
 

@@ -41,8 +41,6 @@ class CallWatch:
     """A context in which the calls of one test are intercepted."""
 
     def __init__(self, test: pytest.Item, intercept: Intercept) -> None:
-        self.sees_test = True
-        """False if the source of the test does not compile to its code."""
         self._test = test
         self._path = str(test.path)
         self._intercept = intercept
@@ -52,9 +50,10 @@ class CallWatch:
     def __enter__(self) -> Self:
         # Under Django's runner, the function of the item only lets a `TestCase` run its method.
         method = getattr(getattr(self._test, "cls", None), self._test.name, None)
-        functions = functions_behind(method or getattr(self._test, "function", None))
-        rewritten = [self._rewrite(each) for each in functions if owner_of(each, self._path) is Owner.TESTS]
-        self.sees_test = all(rewritten)
+        for function in functions_behind(method or getattr(self._test, "function", None)):
+            if owner_of(function, self._path) is Owner.TESTS:
+                self._rewrite(function)
+            self._patches.enter_context(_without_deadline(function))
         _watches.append(self)
         return self
 
@@ -70,17 +69,23 @@ class CallWatch:
             self._rewrite(helper)
         return callee if helpers else self._intercept(callee, caller)
 
-    def _rewrite(self, function: FunctionType) -> bool:
+    def _rewrite(self, function: FunctionType) -> None:
         code = function.__code__
         if _HOOK in code.co_names:
-            return True
+            return
         config = self._test.config if has_rewritten_asserts(function.__globals__) else None
-        rewritten = _rewritten_code(code.co_filename, config).get(code)
-        if rewritten is None:
-            return False
-        function.__globals__[_HOOK] = _before_call  # it stays, since a nested function may outlive its test
-        self._patches.enter_context(patched(function, "__code__", rewritten))
-        return True
+        if rewritten := _rewritten_code(code.co_filename, config).get(code):
+            function.__globals__[_HOOK] = _before_call  # it stays, since a nested function may outlive its test
+            self._patches.enter_context(patched(function, "__code__", rewritten))
+
+
+def _without_deadline(test: FunctionType) -> contextlib.AbstractContextManager[None]:
+    """Lift the deadline of a test of Hypothesis, in which the time for a checkpoint would count."""
+    name = "_hypothesis_internal_use_settings"  # `@settings` refuses a test that has settings already
+    settings = vars(test).get(name)
+    if settings is None:
+        return contextlib.nullcontext()
+    return patched(test, name, type(settings)(settings, deadline=None))
 
 
 def _before_call(callee: object) -> object:
@@ -88,14 +93,6 @@ def _before_call(callee: object) -> object:
         return _watches[-1].before_call(callee, sys._getframe(1))  # noqa: SLF001 - documented
     except Exception:  # noqa: BLE001 - the test has ended, or has mocked something that it takes to look at a callee
         return callee
-
-
-def as_called_from(caller: FrameType, callee: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function that calls ``callee`` from a frame like that one, which a warning's ``stacklevel`` may name."""
-    # A lambda has only one line, which becomes that of the caller.
-    forward = lambda callee, __tracebackhide__, /, *args, **kwargs: callee(*args, **kwargs)  # noqa: E731, ARG005
-    code = forward.__code__.replace(co_filename=caller.f_code.co_filename, co_firstlineno=caller.f_lineno)
-    return functools.partial(FunctionType(code, caller.f_globals), callee, True)  # noqa: FBT003 - it hides the frame
 
 
 @functools.lru_cache(maxsize=32)
@@ -111,7 +108,7 @@ def _rewritten_code(path: str, config: pytest.Config | None) -> dict[CodeType, C
             _hook_calls(module)
             rewritten = compile(module, path, "exec", dont_inherit=True)
         return dict(zip(_code_within(original), _code_within(rewritten), strict=True))
-    except Exception:  # noqa: BLE001 - the test must still run, and `sees_test` tells of this
+    except Exception:  # noqa: BLE001 - the test must still run, and what it writes is listed as not examined
         return {}
 
 

@@ -31,6 +31,8 @@ class OrmStatement:
     """The DB-API connection. What is executed on it directly is hidden from the ORM."""
     obstacle: NotExamined | None = None
     """Why a request that executes this statement cannot be replayed."""
+    is_set_up: bool = False
+    """Whether it flushes changes that were pending before the current unit began."""
 
 
 Trace = Callable[[OrmStatement], None]

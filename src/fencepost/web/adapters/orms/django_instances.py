@@ -13,6 +13,7 @@ from fencepost.program.attributes import patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import RowGone, rolled_back
+from fencepost.web.data.units import Production
 
 # ruff: noqa: SLF001 - `_meta` and `_state` are public
 
@@ -41,7 +42,7 @@ class DjangoInstances:
         objects = list(objects)
         self._instances = [each for each in objects if _is_a(each, "Model")]
         self._query_sets = [each for each in objects if _is_a(each, "QuerySet")]
-        self._has_transaction = bool(objects) and django_private.is_in_own_transaction()
+        self._blocks = django_private.atomic_blocks() if objects else []
         self._unsaved: dict[int, dict[str, object]] = {}
         """The fields that differ from the row, by the id of each instance that is still to be loaded."""
         for instance in self._instances:
@@ -51,9 +52,15 @@ class DjangoInstances:
     def unsaved_changes(self) -> list[dict[str, object]]:
         return list(self._unsaved.values())
 
-    def callers_transaction(self) -> contextlib.AbstractContextManager[object]:
-        """Return a transaction if the test has begun one for this call, as a caller in production then does."""
-        return django_module("db.transaction").atomic() if self._has_transaction else contextlib.nullcontext()
+    def callers_transaction(self, production: Production) -> contextlib.AbstractContextManager[object]:
+        """Return a transaction if the test has begun one for this call, as a caller in production then does.
+
+        The block that only isolates the test counts if the call fails without it.
+        """
+        blocks = [
+            each for each in self._blocks if production.needs_transaction or not django_private.isolates_test(each)
+        ]
+        return django_module("db.transaction").atomic() if blocks else contextlib.nullcontext()
 
     def load(self) -> None:
         for query_set in self._query_sets:
@@ -67,9 +74,11 @@ class DjangoInstances:
             return
         before = _values_of(instance)
         if saved := before.keys() - unsaved.keys():
-            fresh = _row_of(instance).first()
-            if fresh is None:
+            stored = django_private.stored_values(instance, saved)
+            if stored is None:
                 raise RowGone(type(instance).__name__)
+            names = [each.attname for each in instance._meta.concrete_fields if each.attname in saved]
+            fresh = type(instance).from_db(instance._state.db, names, [stored[name] for name in names])
             vars(instance).update({name: value for name, value in _values_of(fresh).items() if name in saved})
         related = {name: each for name, each in django_private.related_instances(instance).items() if each is not None}
         for each in instance._meta.concrete_fields:
@@ -107,11 +116,6 @@ def _values_of(instance: Any) -> dict[str, Any]:
     return {name: vars(instance)[name] for name in names if name in vars(instance)}
 
 
-def _row_of(instance: Any) -> Any:
-    """Return a query for the row of an instance. A manager might hide the row, or be mocked."""
-    return django_module("db.models").QuerySet(type(instance), using=instance._state.db).filter(pk=instance.pk)
-
-
 def _unsaved_changes(instance: Any) -> dict[str, object]:
     """Return the fields that differ from the test's database, which is read without the test noticing."""
     values = _values_of(instance)
@@ -119,7 +123,7 @@ def _unsaved_changes(instance: Any) -> dict[str, object]:
         return values
     try:
         with _unnoticed(django_module("db").connections[instance._state.db]):
-            stored = _row_of(instance).values(*values).first()
+            stored = django_private.stored_values(instance, values)
     except Exception:  # noqa: BLE001 - as in an async test, whose connection belongs to another thread
         return {}
     if stored is None:

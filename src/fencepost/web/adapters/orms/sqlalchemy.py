@@ -31,8 +31,6 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
         obstacle = UnsupportedStack(f"uses SQLAlchemy {sqlalchemy.__version__}; only 1.4 and later are supported")
 
     def before_execute(connection: Any, _cursor: object, sql: str, *_: object) -> None:
-        if is_flushing_set_up():
-            return
         statement = OrmStatement(
             sql=sql,
             orm=OrmName.SQLALCHEMY,
@@ -40,6 +38,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
             vendor=connection.dialect.name,
             connection=connection.connection,
             obstacle=obstacle,
+            is_set_up=is_flushing_set_up(),
         )
         trace(statement)
 

@@ -21,6 +21,16 @@ def is_stored(value: object) -> bool:
     return bool(state and state.has_identity and not state.was_deleted)
 
 
+def needs_event_loop(value: object) -> bool:
+    """Return whether a value is an ``AsyncSession``, or an instance in one. Even a plain function may take those."""
+    module = sys.modules.get("sqlalchemy.ext.asyncio")
+    if module is None:
+        return False
+    return issubclass(type(value), module.AsyncSession) or (
+        is_stored(value) and bool(module.async_object_session(value))
+    )
+
+
 class SqlAlchemyInstance:
     """An instance that ``is_stored``. Create this in the test, and call ``load`` in a replay."""
 

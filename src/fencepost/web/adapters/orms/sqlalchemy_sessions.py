@@ -10,6 +10,7 @@ from typing import Any
 
 from fencepost.base.heap import instances_of
 from fencepost.program.attributes import patch_permanently, patched
+from fencepost.storage.sql.summary import TableAccess, Verb
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, call
 
@@ -35,6 +36,25 @@ def noticing_set_up() -> Iterator[None]:
             if changes := _pending_changes(session):
                 stack.enter_context(patched(session, "flush", _noticing_flush(session, changes)))
         yield
+
+
+class UnflushedChanges:
+    """Tells what a function leaves in the sessions for its caller to flush. Create this before the call."""
+
+    def __init__(self) -> None:
+        self._earlier: dict[int, list[int]] = {}
+        for session in sqlalchemy_private.live_sessions():
+            self._earlier |= _pending_changes(session)
+
+    def accesses(self) -> Iterator[TableAccess]:
+        for session in sqlalchemy_private.live_sessions():
+            changes = _pending_changes(session)
+            for state in sqlalchemy_private.pending_states(session):
+                is_added_by_test = state.pending and id(state) in self._earlier
+                if not is_added_by_test and changes[id(state)] != self._earlier.get(id(state)):
+                    # A stored object may have changed only in a collection, which is not a part of its row.
+                    verb = Verb.INSERT if state.pending else Verb.UNKNOWN
+                    yield from (TableAccess(verb, table.name) for table in state.mapper.tables)
 
 
 def _noticing_flush(session: Any, changes: object) -> Callable[..., Any]:

@@ -25,7 +25,7 @@ def speaks_against_fix(finding: Finding) -> bool:
     may be the fault of the other endpoint.
     """
     if finding.is_exception:
-        return finding.rule not in (Rule.LOWERED, Rule.MOCKED_LOCK)
+        return finding.is_harmful or finding.rule in (Rule.NO_EVIDENCE, Rule.REPAIRED, Rule.LOG)
     return finding.is_harmful and finding.scenario is not Scenario.PAIR
 
 

@@ -140,8 +140,9 @@ class _Candidates:
             yield Probe(f"{noun}_count", f"SELECT count(*) FROM {table}", is_aggregate=True)
             return
         name, cell = self._cell(change.column)
-        if change.is_timestamp:
+        if change.is_timestamp or change.is_date:
             yield Probe(f"{name}_count", f"SELECT count({cell}) FROM {table}", is_aggregate=True)
+        if change.is_timestamp:
             return
         if change.is_numeric:
             yield Probe(name, f"SELECT sum({cell}) FROM {table}", is_aggregate=True)

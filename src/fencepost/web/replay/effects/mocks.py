@@ -15,6 +15,7 @@ from fencepost.web.adapters.patchers import MOCK_MODULES, Replacement
 from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
 from fencepost.web.replay.effects.mail import DATABASE_QUEUES
+from fencepost.web.replay.effects.originals import may_leave_process
 from fencepost.web.replay.effects.reporter import EffectReporter, mock_behind
 from fencepost.web.replay.effects.tasks import celery_task
 from fencepost.web.replay.messages import EffectKind
@@ -47,6 +48,8 @@ class Double:
     """Whether ``fencepost_effects`` names it."""
     task: Any = None
     """The Celery task that it is, or whose method it is."""
+    original: Any = None
+    """The real function, or else the nearest object on the way to it. None if the mock replaces nothing."""
 
     @property
     def name(self) -> str:
@@ -66,6 +69,11 @@ class Double:
             return EffectKind.CALL if self.names[-1].upper() in {*UNSAFE_METHODS, "REQUEST"} else None
         return kind_of_effect(self.module, self.names)
 
+    @property
+    def is_guess(self) -> bool:
+        """Whether nothing but its name suggests an effect."""
+        return not (self.is_named or self.task is not None or may_leave_process(self.original))
+
 
 def watch(reporter: EffectReporter, replacements: Sequence[Replacement], named: Sequence[object]) -> None:
     """Report the calls of mocks and fakes, for the rest of this process.
@@ -76,7 +84,7 @@ def watch(reporter: EffectReporter, replacements: Sequence[Replacement], named: 
     for replacement in replacements:
         substitute = replacement.substitute
         is_named = any(function is replacement.original or function is substitute for function in named)
-        double = Double(replacement.module, replacement.names, is_named, _task_of(replacement))
+        double = Double(replacement.module, replacement.names, is_named, _task_of(replacement), replacement.original)
         if (mock := mock_behind(substitute)) is not None:
             doubles[id(mock)] = double
         elif type(substitute) is FunctionType and (double.kind is not None or lock_among(double.names)):
@@ -118,7 +126,8 @@ def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:
             names.insert(0, mock._mock_new_name)
         mock = mock._mock_new_parent
     root = doubles.get(id(mock), Double("", ()))
-    return Double(root.module, (*root.names, *names), root.is_named and not names, root.task)
+    original = functools.reduce(lambda owner, name: inspect.getattr_static(owner, name, owner), names, root.original)
+    return Double(root.module, (*root.names, *names), root.is_named and not names, root.task, original)
 
 
 class _Results:
@@ -186,7 +195,8 @@ def _report(
         if not has_failed(result):
             report_request(reporter, *_method_and_url(double.names[-1], arguments, options), options)
         return
-    report = functools.partial(reporter.report, double.kind, double.name, {"*": arguments, **options})
+    given = {"*": arguments, **options}
+    report = functools.partial(reporter.report, double.kind, double.name, given, is_guess=double.is_guess)
     if double.task is not None and double.names[-1] == "delay":
         report = functools.partial(report, task=celery_task(double.task, arguments, options))
     elif double.task is not None and double.names[-1] == "apply_async":

@@ -33,11 +33,13 @@ class EffectReporter:
         arguments: Mapping[str, Any],
         key: str = "",
         task: QueuedTask | None = None,
+        *,
+        is_guess: bool = False,
     ) -> None:
         """Take a step with an effect. ``key`` is its idempotency key, unless that is among the arguments."""
         if not self._is_within_effect.get():
             call = EffectCall(name, tuple(describe_arguments(arguments)), key or idempotency_key(dict(arguments)))
-            self.link.ask(Effect(kind, call, request_stack(), task))
+            self.link.ask(Effect(kind, call, request_stack(), task, is_guess))
 
     def report_mocked_lock(self, name: str) -> None:
         self.link.ask(MockedLock(name))

@@ -80,11 +80,12 @@ def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> StagedPair 
     for part in (parts[1 - host], parts[host]):
         if not _works_alone(testbed, part):
             return NO_COMMON_ROWS
+        testbed.look_for_dates(part)
     alone = [testbed.run(part) for part in parts]
     one, other = alone
     if not (_disturbs(one, other) and _disturbs(other, one)):
         return NO_CONFLICT
-    our_locks, their_locks = map(_named_locks, alone)
+    our_locks, their_locks = map(named_locks, alone)
     if parts[1 - host].translation and our_locks and their_locks and our_locks.isdisjoint(their_locks):
         return OWN_LOCKS
     return StagedPair(testbed, parts, alone, host)
@@ -113,7 +114,7 @@ def _disturbs(writer: RequestRun, other: RequestRun) -> bool:
     return any(region.overlaps(each) for region in ours for each in theirs)
 
 
-def _named_locks(run: RequestRun) -> set[Hashable]:
+def named_locks(run: RequestRun) -> set[Hashable]:
     """Return the advisory and file locks, and the keys that it writes twice, as to take a lock and release it."""
     writes = Counter(
         access.region

@@ -50,6 +50,11 @@ class Contention:
         return self.twin is not None and self.twin.has_own_lock(rows, Usage.of(self.once, rows))
 
     @property
+    def shares_only_new_key(self) -> bool:
+        rows = RowGraph.before(self.once)
+        return self.twin is not None and self.twin.shares_only_new_key(rows, Usage.of(self.once, rows))
+
+    @property
     def name(self) -> str:
         """A description, such as ``two users with product.stock set to 1``."""
         who = "two users" if self.twin else "one user"

@@ -52,6 +52,17 @@ class Twin:
                 seen.add(new.table)
         return changed | seen
 
+    def shares_only_new_key(self, rows: RowGraph, usage: Usage) -> bool:
+        """Return whether the two users meet only where they look for the key of a new row, which both have sent.
+
+        The twin repeats the payload. Two users may well choose the same seat of a show or the same stored coupon. But
+        the id of an event or an idempotency key belongs to one customer, and no run tells that from a nickname.
+        """
+        contended = self.contended_tables(rows, usage)
+        lookups = [region for region in usage.reads if region.name in contended and not self.is_private(region)]
+        changes_rows = any(row.table in contended for row in usage.changed)
+        return bool(lookups) and not changes_rows and all(_names_new_key(rows, region) for region in lookups)
+
     def ambiguous_table(self, rows: RowGraph, usage: Usage) -> str | None:
         """Return the table of a shared row that refers to the user, if the request then locks the row of the user.
 
@@ -88,6 +99,17 @@ class Twin:
             if any(is_spelled(original, text) for original in originals):
                 return True
         return has_generated_id(region)
+
+
+def _names_new_key(rows: RowGraph, region: Region) -> bool:
+    """Return whether a region names no parent, but a text or a UUID that is in no row yet."""
+    table = rows.tables[region.name]
+    if any(column in rows.references(region.name) for column, _ in region.where):
+        return False
+    cells = {value for name in rows.tables for row in rows.of(name) for value in row.values if value}
+    stored = {text for value in cells for text in spellings_of(value)}
+    keys = {column.name for column in table.columns if column.comparison in (Comparison.TEXT, Comparison.UUID)}
+    return any(column in keys and text not in stored for column, text in region.where)
 
 
 def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Twin:

@@ -3,8 +3,8 @@
 import itertools
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Competition, Skip
 from fencepost.web.data.rules import Rule
@@ -29,8 +29,6 @@ ALREADY_REFUSED = "a second request is refused even without a lower stock or lim
 ALREADY_FOUND = "another race on the same rows already has a finding"
 SAME_FOR_ALL = "the request writes the same for each user, so it was raced only as a double submit"
 
-_MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZABLE)
-
 
 class Worklist:
     """The contentions of one request. It begins with the outcome of the plain double submit.
@@ -53,7 +51,7 @@ class Worklist:
         """The runs "A, then B" and "B by itself", for each scenario that works without scarcity."""
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
-        self._causes = {race.harm.cause for race in races}
+        self._harms = [race.harm for race in races]
         self._lets_both_pass = any(race.harm.is_damage and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[Measure] = set()
         """The columns and the counts of rows about which another race would tell nothing new."""
@@ -134,13 +132,11 @@ class Worklist:
     def record(self, contention: Contention, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contention, and return those that no earlier one has shown."""
         self._raced.add(contention.competition)
-        new = []
-        for race in races:
-            if rule := self._dismissal(contention, race.harm):
-                self.dismissals[rule] += 1
-            else:
-                new.append(race)
-        self._causes.update(race.harm.cause for race in new)
+        if contention.shares_only_new_key:
+            races = [replace(race, harm=replace(race.harm, rule=Rule.SHARED_KEY)) for race in races]
+        new = [race for race in races if not self._is_known(contention, race.harm)]
+        self.dismissals += Counter({Rule.SAME_CAUSE: len(races) - len(new)})
+        self._harms += [race.harm for race in new]
         if contention.scarcity is None:
             self._settle(contention.scenario, races)
         elif any(race.harm.is_damage for race in new):
@@ -150,14 +146,9 @@ class Worklist:
             self._decided.add((contention.scenario, contention.scarcity.measure))
         return new
 
-    def _dismissal(self, contention: Contention, harm: Harm) -> Rule | None:
-        if contention.scarcity is not None and harm.subject in contention.contended and harm.is_damage:
-            return None  # no earlier race has run into this limit
-        if harm.cause in self._causes or harm.subject in self._damaged_tables:
-            return Rule.SAME_CAUSE
-        if contention.scarcity is not None and harm.symptom in _MISCOUNTS:
-            return Rule.LIMIT_HELD
-        return None
+    def _is_known(self, contention: Contention, harm: Harm) -> bool:
+        exceeds_limit = contention.scarcity is not None and harm.subject in contention.contended and harm.is_damage
+        return not exceeds_limit and any(earlier.covers(harm) for earlier in self._harms)
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """Mark what these races have damaged as needing no further race.

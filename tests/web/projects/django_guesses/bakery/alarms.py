@@ -1,0 +1,44 @@
+"""Correct code that a guess would report, and its counterparts with a bug."""
+
+from django.db import transaction
+from django.db.models import F
+from django.http import HttpResponse
+
+from bakery import outside
+from bakery.models import Account, Batch, Cake, Event, Till
+
+
+@transaction.atomic
+def credit_event(request):
+    account = Account.objects.select_for_update().get(reference=request.POST["account"])
+    if not Event.objects.filter(key=request.POST["event"]).exists():
+        Account.objects.filter(pk=account.pk).update(credits=account.credits + 50)
+        Event.objects.create(key=request.POST["event"])
+    return HttpResponse()
+
+
+def _bake_once(act):
+    with transaction.atomic():
+        if not Batch.objects.select_for_update().get().is_baked:
+            act()
+            Batch.objects.update(is_baked=True)
+    return HttpResponse()
+
+
+def take_fee(request):
+    return _bake_once(lambda: outside.charge_fee(Till.objects.get()))
+
+
+def take_payment(request):
+    return _bake_once(lambda: outside.charge(30))
+
+
+def next_number():
+    till = Till.objects.select_for_update().get()
+    Till.objects.update(cents=till.cents + 1)
+
+
+@transaction.atomic
+def buy_cake():
+    if Cake.objects.select_for_update().get().stock > 0:
+        Cake.objects.update(stock=F("stock") - 1)
