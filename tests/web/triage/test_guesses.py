@@ -98,10 +98,10 @@ def test_a_caller_stands_in_only_for_the_writes_and_the_rows_that_it_protects(pr
     assert rules_of(outcome) == {
         "under_child": {"harm"},
         "after_claim_of_child": {"harm"},
-        "under_excluded_caller": {"harm"},
         "under_one_of_two": {"harm"},
         "with_other_branch": {"harm"},
         "checked_by_request": {"harm"},
+        "under_excluded_caller": {"caller"},
         "under_parent": {"caller"},
         "under_cache_lock": {"caller"},
         "before_request": {"arrangement"},

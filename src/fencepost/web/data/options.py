@@ -90,7 +90,10 @@ class EndpointFilter:
 
     def admits(self, endpoint: str) -> bool:
         is_wanted = not self.only or any(_matches(endpoint, pattern) for pattern in self.only)
-        return is_wanted and not any(_matches(endpoint, pattern) for pattern in self.excluded)
+        return is_wanted and not self.excludes(endpoint)
+
+    def excludes(self, endpoint: str) -> bool:
+        return any(_matches(endpoint, pattern) for pattern in self.excluded)
 
     def unmatched(self, endpoints: Collection[str]) -> list[str]:
         """Return a message for each pattern that was to select endpoints, but matches none of these."""

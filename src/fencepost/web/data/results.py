@@ -218,6 +218,8 @@ class Results:
     has_failed_tests: bool = False
     excluded: set[str] = field(default_factory=set)
     """The endpoints that the user does not want examined. They are not among the others."""
+    excluded_writes: set[Use] = field(default_factory=set)
+    """What the endpoints have written that a pattern excludes."""
     edits: Edits = field(default_factory=Edits)
     pairs: Pairs = field(default_factory=Pairs)
     fixes: Fixes = field(default_factory=Fixes)
@@ -255,6 +257,7 @@ class Results:
         self.has_deselected_tests |= other.has_deselected_tests
         self.has_failed_tests |= other.has_failed_tests
         self.excluded |= other.excluded
+        self.excluded_writes |= other.excluded_writes
         self.examined_runs += other.examined_runs
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)

@@ -55,7 +55,7 @@ class Rule(Enum):
     MOCKED_EFFECT = Rank.NOTE, "a mock is only named like an effect; if it is one, list it in fencepost_effects"
     SHARED_KEY = Rank.NOTE, "each user holds a lock, and the race assumes that two users can send the same new key"
     ARRANGEMENT = Rank.NOTE, "the test seems to call the function only to prepare its rows"
-    CALLER = Rank.NOTE, "a caller of the function was examined on the same writes, and may protect them"
+    CALLER = Rank.NOTE, "a caller of the function makes the same writes, and may protect them or is excluded"
     FIRST_USE = Rank.NOTE, "the race is for a row that is created on first use, which may exist in production"
 
     NO_GAIN = Rank.NOTE, "both are answered as a success, but one has noticed the other and skips its writes"

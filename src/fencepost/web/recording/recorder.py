@@ -301,7 +301,9 @@ class Recorder:
         """Keep the checkpoint of a unit that has ended in each role that it can have, or else close it."""
         if not (trace.outer or self.is_in_fixture):
             self._discovery.note_unit(request.kind, trace)
-        if not request.discovered:
+        if self._endpoints.excludes(request.endpoint):
+            self.results.excluded_writes |= trace.writes
+        elif not request.discovered:
             self._writes_of_callers |= trace.writes
         is_kept = self._keep(request, trace, checkpoint)
         if checkpoint is not None and not request.discovered:

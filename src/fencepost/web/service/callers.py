@@ -7,7 +7,7 @@ and then fills a drum survives a double submit, while two harvests still lose an
 So a finding of the function is
 
 - dismissed if each caller certainly protects the writes on which the finding rests;
-- a note if each caller may do so;
+- a note if each caller may do so, or if the user has excluded the only callers;
 - unchanged otherwise, and in particular if one of those writes has no caller.
 """
 
@@ -29,7 +29,7 @@ def leave_to_callers(results: Results) -> None:
     _forget_covered_obstacles(results)
     findings = []
     for finding in results.findings:
-        protections = [_protection_of(call, finding, results.examined_runs) for call in finding.direct_calls]
+        protections = [_protection_of(call, finding, results) for call in finding.direct_calls]
         protection = max(protections, default=Protection.NONE)
         if protection is Protection.CERTAIN:
             results.endpoint(finding.endpoints[0]).dismissals[Rule.SAFE_CALLER] += 1
@@ -55,21 +55,22 @@ def _forget_covered_obstacles(results: Results) -> None:
             del results.endpoints[name]
 
 
-def _protection_of(call: DirectCall, finding: Finding, runs: Sequence[ExaminedRun]) -> Protection:
-    others = [run for run in runs if run.endpoint != call.endpoint]
+def _protection_of(call: DirectCall, finding: Finding, results: Results) -> Protection:
+    others = [run for run in results.examined_runs if run.endpoint != call.endpoint]
+    if not call.writes:
+        return Protection.NONE
+    if not all(_outermost_calls(use, others) for use in call.writes):
+        is_excluded = all(any(map(use.is_part_of, results.excluded_writes)) for use in call.writes)
+        return Protection.POSSIBLE if is_excluded else Protection.NONE
     if finding.scenario is Scenario.CRASH:
         return _against_crash(call, finding, others)
-    protection = min((_against_race(use, others) for use in call.writes), default=Protection.NONE)
+
+    protection = min(write.protection for use in call.writes for write in _outermost_calls(use, others))
     if finding.scenario is Scenario.PAIR:  # a lock keeps out only the requests that ask for it
         return min(protection, Protection.POSSIBLE)
-    has_callers = bool(call.writes) and all(_outermost_calls(use, others) for use in call.writes)
-    if finding.is_exception and has_callers:  # a caller may catch it, and try again
+    if finding.is_exception:  # a caller may catch it, and try again
         return max(protection, Protection.POSSIBLE)
     return protection
-
-
-def _against_race(use: Use, runs: Sequence[ExaminedRun]) -> Protection:
-    return min((write.protection for write in _outermost_calls(use, runs)), default=Protection.NONE)
 
 
 def _outermost_calls(use: Use, runs: Sequence[ExaminedRun]) -> list[ExaminedWrite]:
@@ -87,7 +88,7 @@ def _against_crash(call: DirectCall, finding: Finding, runs: Sequence[ExaminedRu
     transactions = []
     for run in runs:
         matches = [_outermost_calls(use, [run]) for use in call.writes]
-        if matches and all(matches):
+        if all(matches):
             transactions.append({write.committed for writes in matches for write in writes})
     if not transactions:
         return Protection.NONE
