@@ -76,9 +76,18 @@ def test_a_computed_date_is_a_value_and_a_time_from_the_clock_is_not(project):
         "POST /rename_plan": {"lost-update"},
     }
     assert outcome.symptoms(harmful=False) == {}
-    assert len(outcome.examined) == 9
+    assert len(outcome.examined) == 11
     (renewal,) = [each for each in outcome.report["findings"] if each["endpoints"] == ["POST /renew"]]
     assert renewal["difference"].endswith("is 2020-01-31 00:00:00; a run without the race leaves 2020-03-01 00:00:00")
+
+
+@pytest.mark.slow
+def test_a_deadline_that_is_set_back_to_null_is_an_error_and_the_present_time_is_not(project):
+    outcome = project("django_guesses").run("test_dates.py", "-k", "rename or reminder or stamp", "--fencepost-pairs=6")
+    assert rules_of(outcome) == {
+        "right_reminder and rename_plan": {"harm"},
+        "right_stamp and rename_plan": {"no-evidence"},
+    }
 
 
 @pytest.mark.slow

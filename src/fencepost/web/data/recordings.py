@@ -65,6 +65,14 @@ class OrmName(StrEnum):
     SQLALCHEMY = "SQLAlchemy"
 
 
+class Clock(NamedTuple):
+    """What the clock of a test read when a unit began, in seconds."""
+
+    time: float = 0.0
+    utc_offset: float = 0.0
+    """What a naive local time adds to that."""
+
+
 class TableRows(NamedTuple):
     columns: tuple[str, ...]
     rows: Sequence[tuple[Value, ...]]
@@ -108,8 +116,7 @@ class RecordedUnit:
     invariants: tuple[str, ...] = ()
     """The names of the invariants that apply to its test."""
     writes: frozenset[Use] = frozenset()
-    time: float = 0.0
-    """What the clock of the test read when it began, in seconds since the epoch."""
+    clock: Clock = field(default_factory=Clock)
     is_discovered: bool = False
     is_arrangement: bool = False
     """Whether it is a discovered function that seems only to prepare the rows of its test."""

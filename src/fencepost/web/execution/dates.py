@@ -25,6 +25,7 @@ from fencepost.races.observations import Observation, TableRow
 from fencepost.races.volatility import Place, times_in
 from fencepost.storage.sql.catalog import Catalog
 from fencepost.web.data.footprints import Column
+from fencepost.web.data.recordings import Clock
 from fencepost.web.execution.changes import TIME, column_of
 
 MIN_DISTANCE_S = 20
@@ -62,6 +63,8 @@ class Dates:
     """The times that the runs on one testbed have stored."""
 
     def __init__(self, catalog: Catalog) -> None:
+        self.deadlines: set[Column] = set()
+        """The columns that an update sets to another time than the present, such as ``now + 2 days``."""
         self._tables = catalog.tables
         self._groups: defaultdict[Column, list[_Written]] = defaultdict(list)
         """The first time of each group."""
@@ -96,14 +99,19 @@ class Dates:
             if [time.value for time in times] == [time.value for time in theirs.get(column, ())]:
                 self._fixed.add(column)
 
-    def moves_time(self, observation: Observation, now: float) -> bool:
-        """Return whether a run updates a table with a time other than the present, which may then be a date."""
-        readings = [_Written(each, observation.time, 0) for each in (now, observation.time)]
+    def learn_deadlines(self, observation: Observation, clock: Clock) -> bool:
+        """Add to ``deadlines``, and return whether the run has set any. Only those may turn out to be dates."""
+        now = (clock.time, clock.time + clock.utc_offset, observation.time)
+        readings = [_Written(each, observation.time, 0) for each in now]
         updated = {row.table for row in observation.removed}
-        times = [
-            time for (table, _), each in self._written_in(observation).items() if table in updated for time in each
-        ]
-        return any(not any(time.may_equal(reading, MIN_DISTANCE_S) for reading in readings) for time in times)
+        found = {
+            column
+            for column, times in self._written_in(observation).items()
+            for time in times
+            if column[0] in updated and not any(time.may_equal(reading, MIN_DISTANCE_S) for reading in readings)
+        }
+        self.deadlines |= found
+        return bool(found)
 
     def respell(self, place: Place, text: str, masked: str) -> str:
         """Replace each time in a masked text with the name of its date, or else with ``TIME``."""

@@ -27,7 +27,7 @@ from fencepost.web.data.options import Declarations
 from fencepost.web.data.recordings import SESSION_TABLES, TableRows
 from fencepost.web.data.rules import Rule
 from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
-from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of
+from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of, column_of
 from fencepost.web.execution.dates import Dates
 from fencepost.web.execution.names import is_named_like_log
 from fencepost.web.replay.invariants import Violations
@@ -46,7 +46,7 @@ class Testbed:
     def __init__(
         self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations, *, compares_dates: bool = True
     ) -> None:
-        """The name of a date holds only on one testbed, so a comparison with another one must leave dates out."""
+        """Create a testbed. One that is compared with another must leave out dates, whose names are its own."""
         self.seed = seed
         self.rows = rows
         """What was loaded into the copy."""
@@ -139,11 +139,14 @@ class Testbed:
     def look_for_dates(self, part: ActorPart) -> None:
         """Run a request twice and with a later clock, if that may show that a time which it stores is a date."""
         once = self.run(part).observation
-        if self._dates.moves_time(once, part.replayer.recording.time):
+        if self._dates.learn_deadlines(once, part.replayer.recording.clock):
             with self.ignoring_obstacle([part]):
                 self.run(part, part)
                 self._dates.learn_fixed(once, self.run(replace(part, delay_s=LATER_CLOCK_S)).observation)
             self.normalizer.forget_states()
+
+    def sets_deadline(self, change: Change) -> bool:
+        return change.is_timestamp and (change.table, column_of(change.column)) in self._dates.deadlines
 
     def _note_dates(self, observation: Observation) -> None:
         self._dates.add(observation)

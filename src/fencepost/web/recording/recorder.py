@@ -338,7 +338,7 @@ class Recorder:
             result.add_obstacle(obstacle)
             result.missed_writes |= trace.writes
             return False
-        recording = replace(candidate.recording, time=candidate.checkpoint.time)
+        recording = replace(candidate.recording, clock=candidate.checkpoint.clock)
         self._candidates.append(replace(candidate, recording=recording))
         return True
 

@@ -10,11 +10,12 @@ import signal
 import warnings
 from collections.abc import Mapping
 from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may replace those of `os`
-from time import time  # a mock of `time.time` may return anything
+from time import localtime, time  # a mock of `time.time` may return anything
 
 from fencepost.sandbox.descriptors import detach_descriptors, file_positions
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Aborted
+from fencepost.web.data.recordings import Clock
 from fencepost.web.data.units import Unit
 from fencepost.web.replay.invariants import Invariants
 from fencepost.web.replay.limits import NICENESS, limit_resources, tether
@@ -37,7 +38,7 @@ class Checkpoint:
     """
 
     def __init__(self, request: Unit, invariants: Invariants) -> None:
-        self.time = 0.0
+        self.clock = Clock()
         """The time of the test, once the fork is detached. Reading a frozen clock in the test may advance it."""
         self._pid = 0
         positions = file_positions()
@@ -68,7 +69,7 @@ class Checkpoint:
             self._channel.send(None)
             if not self._channel.is_ready(DETACH_TIMEOUT_S):
                 raise Aborted("cannot be replayed: the fork of its test hangs, perhaps on a lock of another thread")
-            self.time = self._channel.receive()
+            self.clock = self._channel.receive()
         except (EOFError, OSError):
             raise Aborted("cannot be replayed: the fork of its test has exited") from None
         self._reap()
@@ -124,7 +125,7 @@ def _be_checkpoint(
     channel.receive()
     if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
-    channel.send(request_time)
+    channel.send(Clock(request_time, localtime(request_time).tm_gmtoff or 0))
     limit_resources()
     lifelines: list[Channel] = []
     while not lifelines:  # `keep_branching` sends none

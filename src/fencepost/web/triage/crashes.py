@@ -170,7 +170,7 @@ def _harm_to_outside(runs: CrashRuns) -> Harm | None:
     attempts = [Attempt(calls) for calls in retried.effect_calls]
     repeated = surplus_effects(retried, attempts, once)
     was_rolled_back = any(statement.is_abandoned and statement.effects.writes for statement in crashed.statements)
-    for effect in sorted(repeated, key=lambda each: each.kind is not EffectKind.CALL):
+    for effect in sorted(repeated, key=lambda each: (each.is_guess, each.kind is not EffectKind.CALL)):
         if effect.kind is EffectKind.CALL:  # a transaction cannot help with this; an idempotency key can
             return Harm(Symptom.EFFECT_TWICE, effect.call.name, effect=effect)
         if was_rolled_back:

@@ -60,7 +60,7 @@ def proof_of_crash(
     proofs += [
         Proof(Evidence.WRONG_VALUE, change)
         for change in sorted(harm.extra)
-        if values.is_amount(change, recording.time) and not values.is_bookkeeping(change, [once], changes, once)
+        if values.is_amount(change, recording.clock.time) and not values.is_bookkeeping(change, [once], changes, once)
     ]
     proofs += [
         Proof(Evidence.DOUBLE_GAIN, row)
@@ -202,13 +202,14 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
 def _is_decision(change: Change, baseline: Baseline) -> bool:
     """Return whether a request by itself sets a state, such as "paid", that its user has not typed.
 
-    A time or a reference is such a state only if the request is refused once it is set.
+    A deadline is such a state. The present time or a reference is one only if the request is refused once it is set.
     """
     if change.verb is not ChangeType.UPDATE or change.is_random:
         return False
     for actor, (part, run) in enumerate(zip(baseline.parts, baseline.alone, strict=True)):
         is_typed = values.is_typed(change.column, change.after, part.replayer.recording.typed_words)
-        if change in run.changes and not is_typed and (values.is_state(change) or baseline.refuses_repeat(actor)):
+        is_state = values.is_state(change) or run.testbed.sets_deadline(change)
+        if change in run.changes and not is_typed and (is_state or baseline.refuses_repeat(actor)):
             return True
     return False
 
@@ -220,7 +221,7 @@ def _is_information(missing: Change, recording: RecordedUnit, retried: RequestRu
         return False
     if values.is_bookkeeping(missing, [once], changes, once):
         return False
-    if values.is_amount(missing, recording.time) or values.amounts_of(missing):
+    if values.is_amount(missing, recording.clock.time) or values.amounts_of(missing):
         return True
     overwritten = {change.before for change in changes if change.verb is ChangeType.UPDATE} - {NULL, TIME, "t", "f"}
     cells = missing.content if missing.verb is ChangeType.INSERT else {missing.column: missing.after}

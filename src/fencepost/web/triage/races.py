@@ -227,7 +227,7 @@ def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
     by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
     if not all(by_order):
         return None
-    effect = min(by_order[0], key=lambda each: each.kind is EffectKind.MAIL)
+    effect = min(by_order[0], key=lambda each: (each.is_guess, each.kind is EffectKind.MAIL))
     symptom = Symptom.MAIL_TWICE if effect.kind is EffectKind.MAIL else Symptom.EFFECT_TWICE
     return Harm(symptom, effect.call.name, effect=effect)
 

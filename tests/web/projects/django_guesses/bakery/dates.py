@@ -61,6 +61,16 @@ def right_expiry(request):
     return HttpResponse()
 
 
+def right_reminder(request):
+    Plan.objects.update(remind_at=timezone.now() + MONTH)
+    return HttpResponse()
+
+
+def right_stamp(request):
+    Plan.objects.update(stamped_at=timezone.now())
+    return HttpResponse()
+
+
 def right_jitter(request):
     Plan.objects.get()
     Plan.objects.update(paid_until=timezone.now() + dt.timedelta(seconds=random.uniform(0, 1e5)))

@@ -41,6 +41,8 @@ class Recipe(models.Model):
 
 class Plan(models.Model):
     paid_until = models.DateTimeField(null=True)
+    remind_at = models.DateTimeField(null=True)
+    stamped_at = models.DateTimeField(null=True)
     seen_at = models.DateTimeField(null=True)
     title = models.CharField(max_length=50, default="")
     is_charged = models.BooleanField(default=False)
