@@ -6,7 +6,8 @@ import pytest
 
 from fencepost.web.data import obstacles
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.results import Exploration, Results
+from fencepost.web.data.results import Edits, Exploration, Results
+from fencepost.web.data.units import FunctionName
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.verdict import Doubt
 from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
@@ -53,6 +54,13 @@ def test_each_obstacle(kind):
 def test_nothing_lets_a_run_pass_that_has_met_only_obstacles(kind):
     report = accept_findings(report_of(Results(1, {"PUT /a": blocked(kind("stumbles"))}), is_sqlite_only=True))
     assert (report.status.exit_status, len(report.problems)) == (2, 1)
+
+
+@pytest.mark.parametrize(("unaffected", "status"), [(set(), 2), ({"PUT /a"}, 0)])
+@pytest.mark.parametrize("function", [examined(), blocked(obstacles.FailsAlone("stumbles"))])
+def test_a_function_that_only_arranges_its_tests_counts_for_nothing(function, unaffected, status):
+    endpoints = {"function seed": replace(function, discovered=FunctionName("app.py", "seed"))}
+    assert report_of(Results(1, endpoints, edits=Edits(unaffected=unaffected))).status.exit_status == status
 
 
 @pytest.mark.parametrize("doubt", Doubt)

@@ -77,6 +77,11 @@ class EndpointResult:
         """Whether any scenario has run. If there are obstacles, the endpoint is only partly examined."""
         return bool(self.examined_requests or self.explorations)
 
+    @property
+    def only_arranges(self) -> bool:
+        """Whether it is a function that no test calls other than to prepare its rows."""
+        return self.discovered is not None and not self.tested_writes
+
     def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
         """Return the obstacles that keep a run from passing, as long as the user has not accepted them.
 
@@ -85,7 +90,7 @@ class EndpointResult:
         gaps = self.missed_writes - self.examined_writes
         has_gaps = bool(gaps & self.tested_writes) if self.discovered else bool(gaps) or not self.is_examined
         tolerated = {Tolerance.ALWAYS} if has_gaps else {Tolerance.ALWAYS, Tolerance.IF_EXAMINED}
-        if self.discovered and not self.tested_writes:
+        if self.only_arranges:
             tolerated.add(Tolerance.IF_ACCEPTED)
         blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
         return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
@@ -234,7 +239,12 @@ class Results:
 
     @property
     def has_examined(self) -> bool:
-        return any(endpoint.is_examined for endpoint in self.endpoints.values())
+        return any(each.is_examined and not each.only_arranges for each in self.endpoints.values())
+
+    @property
+    def writers(self) -> list[EndpointResult]:
+        """The endpoints that have written, and whose findings could fail the run."""
+        return [each for each in self.endpoints.values() if each.writing_requests and not each.only_arranges]
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())

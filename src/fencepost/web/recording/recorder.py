@@ -329,7 +329,8 @@ class Recorder:
         result.discovered = request.discovered
         try:
             candidate = self._candidate(request, trace, checkpoint)
-            if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
+            alike = [kept for kept in self._candidates if kept.features == candidate.features]
+            if sum(not kept.trace.is_arrangement for kept in alike) == self._max_alike:
                 return False
             if len({candidate.features, *(kept.features for kept in self._candidates)}) > MAX_KEPT:
                 raise Unrecorded(f"is not among the first {MAX_KEPT} writing requests of its test")

@@ -232,7 +232,7 @@ class Report:
             )
         if results.is_out_of_time:
             return "the time has run out; raise --fencepost-max-time"
-        if not any(endpoint.writing_requests for endpoint in results.endpoints.values()):
+        if not results.writers:
             if results.excluded:
                 return "all endpoints that write are excluded"
             return (

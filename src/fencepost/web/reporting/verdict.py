@@ -147,8 +147,7 @@ class Verdict:
     @property
     def _is_unaffected(self) -> bool:
         """Whether there were requests that write, but none of them ran changed code."""
-        endpoints = self.results.endpoints.values()
-        return bool(self.results.edits.unaffected) and not any(each.writing_requests for each in endpoints)
+        return bool(self.results.edits.unaffected) and not self.results.writers
 
     @property
     def _was_interrupted(self) -> bool:
