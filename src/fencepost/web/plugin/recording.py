@@ -14,7 +14,8 @@ from fencepost.web.data.production_settings import ineffective_settings
 from fencepost.web.data.results import Results
 from fencepost.web.recording.candidates import offer_readers, submit_new
 from fencepost.web.recording.edits.watch import Watch
-from fencepost.web.recording.recorder import Recorder, invariants_for
+from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.recorder import Recorder
 from fencepost.web.regression.originals import own_node_id
 from fencepost.web.replay.invariants import Invariants
 

@@ -6,14 +6,12 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
-from pathlib import Path
 from posix import getpid  # tests may replace that of `os`
-from types import FrameType, ModuleType
+from types import FrameType
 from typing import Any
 
 import pytest
 
-from fencepost.base.declarations import is_invariant
 from fencepost.base.private import UnsupportedRelease, patched_on_import
 from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
@@ -453,20 +451,3 @@ def _may_leave_flush_to_caller(unit: Unit, trace: RequestTrace) -> bool:
 
 def _is_write(statement: OrmStatement) -> bool:
     return statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))
-
-
-def invariants_for(item: pytest.Item) -> Invariants:
-    """Return the user's invariants that apply to a test.
-
-    Like a fixture, an invariant applies where its name is visible: in a plugin, a conftest.py or the test's file.
-    """
-    plugins = [plugin for _, plugin in item.config.pluginmanager.list_name_plugin() if isinstance(plugin, ModuleType)]
-    modules = [module for module in plugins if _applies_to(module, item.path)]
-    if isinstance(item, pytest.Function) and isinstance(item.module, ModuleType):
-        modules.append(item.module)
-    return {name: value for module in modules for name, value in vars(module).items() if is_invariant(value)}
-
-
-def _applies_to(plugin: ModuleType, test: Path) -> bool:
-    path = Path(getattr(plugin, "__file__", None) or "")
-    return path.name != "conftest.py" or test.is_relative_to(path.parent)

@@ -17,7 +17,8 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Results
 from fencepost.web.recording.candidates import Candidate
-from fencepost.web.recording.recorder import Recorder, invariants_for
+from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.recorder import Recorder
 
 MARKER = "fencepost_replay"
 
