@@ -89,8 +89,10 @@ class Harm:
         """
         if not self.is_error or self.symptom is Symptom.LOST_UPDATE:
             return self.symptom, self.subject, self.rule, self.affects
+        if self.symptom in (Symptom.BROKEN, Symptom.BROKEN_INVARIANT):
+            return self.symptom, self.invariant
         shown_in = self.proof.change.name if self.proof and self.proof.change else self.subject
-        return self.symptom, shown_in, self.rule, self.invariant
+        return self.symptom, shown_in, self.rule
 
     @property
     def affects(self) -> frozenset[str]:
