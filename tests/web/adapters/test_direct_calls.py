@@ -109,7 +109,7 @@ def test_each_actor_has_its_own_session_and_instances(project):
     assert outcome.examined == {*outcome.symptoms(), "function ferry.refuel"}
 
 
-def watching(function, config, intercept=lambda callee, _caller: callee):
+def watching(function, config, intercept=lambda callee, *_: callee):
     item = SimpleNamespace(function=function, name=function.__name__, path=Path(__file__), config=config)
     return CallWatch(item, intercept)
 
@@ -127,7 +127,7 @@ class Sample(dict):
 def test_a_watched_test_behaves_as_before(pytestconfig):
     callees = []
     code = Sample.helper.__code__
-    watch = watching(Sample.check, pytestconfig, lambda callee, _caller: callees.append(callee) or callee)
+    watch = watching(Sample.check, pytestconfig, lambda callee, *_: callees.append(callee) or callee)
     with watch, pytest.raises(AssertionError, match="where 1 = helper"):
         Sample().check()
     assert {abs, len, super} <= set(callees)

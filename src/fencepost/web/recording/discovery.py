@@ -10,12 +10,12 @@ writing nothing is no longer recorded. If it writes after all, ``unrecorded.py``
 
 import inspect
 from collections import Counter
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Mapping
 from types import FrameType, FunctionType, MethodType
 from typing import Any
 
 from fencepost.storage.sql.summary import Verb
-from fencepost.web.adapters.direct.callees import Owner, functions_behind, is_async, is_nested, owner_of
+from fencepost.web.adapters.direct.callees import Owner, is_async, is_nested
 from fencepost.web.adapters.direct.django_views import DirectViews, is_async_class_view
 from fencepost.web.adapters.direct.functions import FunctionCall
 from fencepost.web.adapters.direct.invocations import Invocation
@@ -43,6 +43,8 @@ class Discovery:
     """Turns the calls of tests into units, and learns which functions are worth a checkpoint."""
 
     def __init__(self, record: Record, views: DirectViews) -> None:
+        self.unwatched: set[FunctionType] = set()
+        """The functions that get no checkpoint at present, so that a loop of their calls can skip ``intercept``."""
         self._record = record
         self._views = views
         self._idle_calls: Counter[FunctionName] = Counter()
@@ -53,14 +55,16 @@ class Discovery:
         """The writing calls of discovered functions in this test."""
         self._views_called: list[RequestTrace] = []
 
-    def intercept(self, callee: Callable[..., Any], caller: FrameType, test_file: str) -> Callable[..., Any]:
+    def intercept(
+        self, callee: Callable[..., Any], owners: Mapping[FunctionType, Owner], caller: FrameType
+    ) -> Callable[..., Any]:
         """Return a callable that records ``callee`` if it is of the application, and has no hook of its own."""
-        owners = {function: owner_of(function, test_file) for function in functions_behind(callee)}
         own = [function for function, owner in owners.items() if owner is Owner.APPLICATION]
         function = min(own, key=lambda each: is_nested(each.__code__), default=None)
         if Owner.FENCEPOST in owners.values() or not (function or any(map(is_async_class_view, owners))):
             return callee
         if function and not self._is_worth_checkpoint(function):
+            self.unwatched.add(next(iter(owners)))
             return callee
 
         def describe(*arguments: object, **options: object) -> Returning | None:
@@ -110,6 +114,7 @@ class Discovery:
 
         self._likely_writers.add(function)
         self._idle_calls[function] = 0
+        self.unwatched.clear()
         self._repeats[function] += (function, trace.path) in self._paths
         self._paths.add((function, trace.path))
         trace.is_arrangement |= is_set_up_file(function.path)
@@ -120,6 +125,7 @@ class Discovery:
         for function in self._likely_writers:  # the next test may take another branch
             del self._idle_calls[function]
         self._repeats.clear()
+        self.unwatched.clear()
         tested = [*self._views_called, *(trace for trace in self._calls if not trace.is_arrangement)]
         self._views_called.clear()
         self._calls.clear()

@@ -3,11 +3,11 @@
 import contextlib
 import threading
 from collections import Counter
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
 from posix import getpid  # tests may replace that of `os`
-from types import FrameType
+from types import FrameType, FunctionType
 from typing import Any
 
 import pytest
@@ -16,6 +16,7 @@ from fencepost.base.private import UnsupportedRelease, patched_on_import
 from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
 from fencepost.web.adapters.direct import django_views, named
+from fencepost.web.adapters.direct.callees import Owner
 from fencepost.web.adapters.direct.rewriting import CallWatch
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.orms.sqlalchemy_sessions import UnflushedChanges, noticing_set_up
@@ -107,7 +108,7 @@ class Recorder:
         """Record the functions and views that a test calls itself within the context."""
         self.test_file = str(test.path)
         try:
-            with CallWatch(test, self._intercept):
+            with CallWatch(test, self._intercept, self._discovery.unwatched):
                 yield
         finally:
             self._end_unflushed(None)
@@ -115,10 +116,10 @@ class Recorder:
                 if result := self.results.endpoints.get(str(trace.ended_as)):
                     result.tested_writes |= trace.writes
 
-    def _intercept(self, callee: Any, caller: FrameType) -> Any:
+    def _intercept(self, callee: Any, owners: Mapping[FunctionType, Owner], caller: FrameType) -> Any:
         if self._active or not is_orm_imported():
             return callee
-        return self._discovery.intercept(callee, caller, self.test_file)
+        return self._discovery.intercept(callee, owners, caller)
 
     def take_candidates(self) -> list[Candidate]:
         """Return the candidates since the last call. The caller must close them."""

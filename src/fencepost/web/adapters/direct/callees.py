@@ -27,15 +27,15 @@ class Owner(Enum):
 
 
 def owner_of(function: FunctionType, test_file: str) -> Owner:
-    return _owner_of(function.__code__.co_filename, function.__globals__, test_file)
+    return _owner_of(function.__code__.co_filename, str(function.__globals__.get("__name__")), test_file)
 
 
 def owner_of_frame(frame: FrameType, test_file: str) -> Owner:
-    return _owner_of(frame.f_code.co_filename, frame.f_globals, test_file)
+    return _owner_of(frame.f_code.co_filename, str(frame.f_globals.get("__name__")), test_file)
 
 
-def _owner_of(path: str, namespace: Mapping[str, object], test_file: str) -> Owner:
-    module = str(namespace.get("__name__"))
+@functools.lru_cache(maxsize=4096)  # this is asked for each call that a test makes
+def _owner_of(path: str, module: str, test_file: str) -> Owner:
     if path == test_file:
         return Owner.TESTS
     if module.startswith("fencepost.web."):

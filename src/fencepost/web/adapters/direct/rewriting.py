@@ -17,9 +17,9 @@ import functools
 import linecache
 import sys
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
 from posix import getpid  # tests may replace that of `os`
-from types import CodeType, FrameType, FunctionType
+from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any, Self
 
 import pytest
@@ -31,8 +31,8 @@ from fencepost.web.adapters.direct.callees import Owner, functions_behind, owner
 _HOOK = "@fencepost_before_call"
 """A global of each module with a rewritten function. No source can have this name."""
 
-Intercept = Callable[[Any, FrameType], Any]
-"""Takes a callable that is not of the tests, and the frame that is about to call it. Returns what to call instead."""
+Intercept = Callable[[Any, Mapping[FunctionType, Owner], FrameType], Any]
+"""Takes a callable that is not of the tests, its functions, and the calling frame. Returns what to call instead."""
 
 _watches: list["CallWatch"] = []
 
@@ -40,7 +40,9 @@ _watches: list["CallWatch"] = []
 class CallWatch:
     """A context in which the calls of one test are intercepted."""
 
-    def __init__(self, test: pytest.Item, intercept: Intercept) -> None:
+    def __init__(self, test: pytest.Item, intercept: Intercept, unwatched: Container[FunctionType] = ()) -> None:
+        """``unwatched`` has the functions that ``intercept`` would return as they are. It may change at any time."""
+        self._unwatched = unwatched
         self._test = test
         self._path = str(test.path)
         self._intercept = intercept
@@ -62,12 +64,14 @@ class CallWatch:
         self._patches.close()
 
     def before_call(self, callee: object, caller: FrameType) -> object:
-        if getpid() != self._pid:
+        entered = callee.__func__ if type(callee) is MethodType else callee
+        if (type(entered) is FunctionType and entered in self._unwatched) or getpid() != self._pid:
             return callee
-        helpers = [each for each in functions_behind(callee) if owner_of(each, self._path) is Owner.TESTS]
+        owners = {function: owner_of(function, self._path) for function in functions_behind(callee)}
+        helpers = [function for function, owner in owners.items() if owner is Owner.TESTS]
         for helper in helpers:
             self._rewrite(helper)
-        return callee if helpers else self._intercept(callee, caller)
+        return callee if helpers else self._intercept(callee, owners, caller)
 
     def _rewrite(self, function: FunctionType) -> None:
         code = function.__code__
