@@ -135,6 +135,7 @@ def test_what_writes_in_a_test_is_examined_or_else_counts_against_the_run(projec
     } == {
         "unseen.print_receipt": ["blocked"],
         "unseen.heat": ["blocked"],
+        "unseen.count_erratically": ["other"],
         "unseen.Sale.__init__": ["unrecorded"],
         "unseen.sales": ["unrecorded"],
         "unseen.TipForm.clean": ["unrecorded"],

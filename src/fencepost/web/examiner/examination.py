@@ -86,7 +86,6 @@ class Examination:
         race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
-            self._results.examined_runs.append(examined_run(once, recording))
             self.footprint = footprint_of(once)
             self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
             if delivery.may_overlap:
@@ -97,6 +96,7 @@ class Examination:
                 self._calibrate(testbed, part, once)
         result.examined_requests += 1
         result.examined_writes |= recording.writes
+        self._results.examined_runs.append(examined_run(once, recording))  # only now, since it vouches for its writes
         yield
 
         with resuming(self._copy, testbed):

@@ -31,6 +31,7 @@ from fencepost.web.execution.changes import TIME, column_of
 MIN_DISTANCE_S = 20
 """Closer times count as one date. A jitter that is large enough to reach this hardly ever passes for steady."""
 ROUNDING_S = 1
+"""How far two runs of one schedule may disagree, since code may store whole seconds."""
 MINUTE_S = 60
 
 _TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")

@@ -168,7 +168,8 @@ class Recorder:
 
     def _list_as_unexamined(self, stray: RequestTrace, statement: OrmStatement) -> None:
         """Record the obstacle of a stray write. Otherwise the summary would call all endpoints examined."""
-        endpoint, obstacle = str(stray.ended_as), stray.obstacle
+        endpoint = str(stray.ended_as)
+        obstacle = stray.obstacle
         assert obstacle is not None
         stray.add(statement)
         if not stray.writes:  # it has only saved a session
@@ -277,7 +278,8 @@ class Recorder:
         Without one, the test has ended, and the calls have written nothing.
         """
         with self._lock:
-            calls, self._unflushed = self._unflushed, []
+            calls = self._unflushed
+            self._unflushed = []
         for request, trace, checkpoint in calls:
             with self._reporting_failure(checkpoint):
                 if statement is not None:

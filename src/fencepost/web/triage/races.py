@@ -82,7 +82,8 @@ def _judge_without_symptom(race: RequestRun, baseline: Baseline) -> Judgment:
         return Rule.CLEAN_REFUSAL
 
     expected = baseline.nearest(race.changes).changes
-    extra, missing = race.changes - expected, expected - race.changes
+    extra = race.changes - expected
+    missing = expected - race.changes
     subject = first_written(race, tables_of(extra + missing)) or _first_changed(race)
     return Harm(Symptom.NOT_SERIALIZABLE, subject, extra, missing)
 

@@ -20,6 +20,10 @@ def test_a_function_that_the_sandbox_stops():
     unseen.print_receipt()
 
 
+def test_a_function_whose_replays_differ():
+    unseen.count_erratically()
+
+
 @pytest.mark.parametrize("rings_bell", [False, True])
 def test_a_branch_that_the_sandbox_stops(rings_bell):
     unseen.heat(rings_bell=rings_bell)

@@ -15,6 +15,7 @@ from fencepost.program.call_sites import frames_from
 # ruff: noqa: ARG001, FBT001 - pytest hides a frame with the variable `__tracebackhide__`
 
 MIRRORED_FRAMES = 5
+"""More than any usual ``stacklevel``. Each mirror adds to the depth of the stack."""
 
 
 def as_called_from(caller: FrameType, callee: Callable[..., Any], *, is_async: bool) -> Callable[..., Any]:

@@ -1,5 +1,6 @@
 """Code that writes in a test, in ways that are easy to overlook."""
 
+import secrets
 import subprocess
 
 from django import forms
@@ -24,6 +25,12 @@ def count_wrong_code():
 def print_receipt():
     subprocess.run(["true"], check=True)  # noqa: S607 - any program will do
     _add_cents(2)
+
+
+def count_erratically():
+    for _ in range(1 + secrets.randbelow(200)):
+        Till.objects.get()
+    _add_cents(6)
 
 
 def heat(*, rings_bell):
