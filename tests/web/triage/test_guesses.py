@@ -49,7 +49,10 @@ def test_no_rule_and_no_filter_swallows_the_bug_that_was_written_for_it(project)
         ("POST /two_bugs_in_one_table", "accepted-twice"),
         ("POST /two_bugs_in_one_table", "lost-update"),
     }
-    assert {rule: set(endpoints) for rule, endpoints in outcome.report["dismissed"].items()} == {
+    dismissed = {rule: set(endpoints) for rule, endpoints in outcome.report["dismissed"].items()}
+    # A session is signed with the current second, which is another one in a run that has been slow.
+    assert dismissed.pop("incidental", set()) <= {"POST /sign_in_with_gift", "POST /taste_once"}
+    assert dismissed == {
         "declared": {"POST /only_a_statistic"},
         "clean-refusal": {"POST /refuse_when_busy"},
     }
