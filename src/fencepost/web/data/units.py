@@ -14,6 +14,7 @@ from enum import Enum, StrEnum, auto
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.program.call_sites import CallStack
+from fencepost.web.data.amendments import Amendment
 
 Words = frozenset[str]
 
@@ -210,6 +211,10 @@ class Unit(Protocol):
         """The words of what a user has entered, with the names of the fields."""
 
     @property
+    def url_path(self) -> str:
+        """The path of an HTTP request, with the ids in it. It is empty for other units."""
+
+    @property
     def is_expected_to_write(self) -> bool:
         """Whether to tell the user if it does not write."""
 
@@ -222,6 +227,9 @@ class Unit(Protocol):
 
     def before_checkpoint(self) -> None:
         """Note what a replay needs to know of the test's database, which no fork can read."""
+
+    def amend(self, amendment: Amendment) -> None:
+        """Change what its caller has sent. This is called in a fork, just before ``replay``."""
 
     def replay(self, production: Production) -> Outcome:
         """Run it. This is called in a fork that was made before the application saw it."""

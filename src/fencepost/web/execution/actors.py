@@ -12,6 +12,7 @@ from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.adapters.orms.variables import Variables
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import Ending, FunctionName, Message, Outcome, Retry
@@ -66,7 +67,8 @@ class ActorPart:
     delay_s: float = 0
     """How much later than in the test it happens."""
     translation: Translation = field(default_factory=dict, hash=False)
-    """The values that make this the request of a twin of the test's user. Empty for that user."""
+    """The values that make this the request of another user, or for other rows. Empty for that of the test."""
+    amendment: Amendment | None = None
     checks_invariants: bool = False
     """Whether it calls the user's invariants in place of the request."""
     task: QueuedTask | None = None
@@ -168,7 +170,12 @@ class Relay:
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         task = self._take_task()
         replay = part.replayer.replay(
-            elapsed_s, part.translation, checks_invariants=part.checks_invariants, task=task, watched=part.watched
+            elapsed_s,
+            part.translation,
+            amendment=part.amendment,
+            checks_invariants=part.checks_invariants,
+            task=task,
+            watched=part.watched,
         )
         with replay as channel:
             while True:

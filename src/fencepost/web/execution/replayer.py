@@ -10,6 +10,7 @@ from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.redis.own_server import is_server_installed
 from fencepost.storage.sql.effects import Isolation
 from fencepost.web.adapters.orms.base import Address
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.edits import Remedy, UniqueConstraint
 from fencepost.web.data.obstacles import Aborted, Blocked, NotExamined
@@ -90,13 +91,16 @@ class Replayer:
         elapsed_s: float,
         translation: Translation,
         *,
+        amendment: Amendment | None = None,
         checks_invariants: bool = False,
         task: bytes | None = None,
         watched: FunctionName | None = None,
     ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        message = StartReplay(elapsed_s, warm_up, translation, checks_invariants, task, watched, self.needs_transaction)
+        message = StartReplay(
+            elapsed_s, warm_up, translation, checks_invariants, task, watched, self.needs_transaction, amendment
+        )
         return self._fork(message)
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:

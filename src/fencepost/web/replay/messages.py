@@ -10,6 +10,7 @@ from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.adapters.orms.variables import Variables
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.recordings import InitialKeys, OrmName, Snapshot
 from fencepost.web.data.translation import Translation
@@ -68,8 +69,9 @@ class StartReplay:
     task: bytes | None = None
     """A task to run in place of the request, as in ``QueuedTask``."""
     watched: FunctionName | None = None
-    needs_transaction: bool = False
     """A function whose variables are to be reported."""
+    needs_transaction: bool = False
+    amendment: Amendment | None = None
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.

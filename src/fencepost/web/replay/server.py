@@ -26,6 +26,7 @@ from fencepost.web.adapters.orms.django import DjangoRedirection
 from fencepost.web.adapters.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.adapters.orms.translating import translating
 from fencepost.web.adapters.orms.variables import watch_variables
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import OrmName
@@ -190,6 +191,8 @@ class ForkServer:
             return Responded(Outcome(Ending.ACCEPTED, "checked"), tracker.loaded(), violations=violations)
         variables = watch_variables(message.watched) if message.watched else {}
         try:
+            if message.amendment is not None:
+                self._amend(message.amendment)
             if message.task is None:
                 with self._as_user(message.translation):
                     outcome = self._run(self._request, threads)
@@ -201,6 +204,12 @@ class ForkServer:
         return Responded(
             outcome, tracker.loaded(), self._file_patches.failure_behind(outcome.error), variables=variables
         )
+
+    def _amend(self, amendment: Amendment) -> None:
+        try:
+            self._request.amend(amendment)
+        except Exception as error:  # noqa: BLE001 - a test may have sent anything, such as a stream
+            raise NotExamined(f"has a payload that cannot be changed ({error_text(error)})") from None
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
         if not translation:

@@ -24,10 +24,11 @@ from fencepost.web.adapters.direct.callees import functions_behind
 from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.django_private import DJANGO
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
-from fencepost.web.adapters.frameworks.django import payload_of_request, response_of
+from fencepost.web.adapters.frameworks.django import amend_request, payload_of_request, response_of
 from fencepost.web.adapters.orms.base import RowGone
 from fencepost.web.adapters.stacks import passing_to_threads
 from fencepost.web.adapters.tasks.base import recording
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.obstacles import Unrecorded
 from fencepost.web.data.units import FunctionName, Production, Record
 
@@ -187,6 +188,12 @@ class ViewCall(HttpRequest):
         return self.name
 
     @property
+    def url_path(self) -> str:
+        """The values of its parameters, which stand for the path."""
+        _, *parameters = [*self.invocation.arguments, *self.invocation.options.values()]
+        return "/".join(str(each) for each in parameters if type(each) in _PATH_PARAMETERS)
+
+    @property
     def view_class(self) -> type | None:
         return self.view
 
@@ -197,6 +204,10 @@ class ViewCall(HttpRequest):
 
     def before_checkpoint(self) -> None:
         self.invocation.note_arguments()
+
+    def amend(self, amendment: Amendment) -> None:
+        amend_request(self._request, amendment)
+        self.invocation.amend(amendment)
 
     def note_return(self, response: Any) -> None:
         self.status = response.status_code if _is_response(response) else HTTPStatus.OK

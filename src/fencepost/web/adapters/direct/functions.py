@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.orms.django import request_transaction
 from fencepost.web.adapters.tasks.base import RETURNS, outcome_of_error
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import Delivery, Ending, FunctionName, Intent, Outcome, Production, UnitKind, Words
 
 _NAMED_RULE = "a function in fencepost_functions is taken to run in any number of processes, and again after a crash"
@@ -28,6 +29,7 @@ class FunctionCall:
 
     kind = UnitKind.FUNCTION
     intent = Intent.WRITE
+    url_path = ""
 
     @property
     def endpoint(self) -> str:
@@ -47,6 +49,9 @@ class FunctionCall:
 
     def before_checkpoint(self) -> None:
         self.invocation.note_arguments()
+
+    def amend(self, amendment: Amendment) -> None:
+        self.invocation.amend(amendment)
 
     def note_return(self, _result: object) -> None:
         self.outcome = RETURNS

@@ -24,6 +24,7 @@ from fencepost.web.adapters.orms import django_instances, sqlalchemy_instances
 from fencepost.web.adapters.orms.django_instances import DjangoInstances
 from fencepost.web.adapters.orms.sqlalchemy_instances import SqlAlchemyInstance
 from fencepost.web.adapters.stacks import on_behalf_of
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import FunctionName, Production, Words, words_in
 
 MAX_OBJECTS = 1000
@@ -71,6 +72,10 @@ class Invocation:
         unsaved = [*self._django.unsaved_changes, *(each.unsaved_changes for each in self._sqlalchemy)]
         entered = _reachable([*self.arguments, self.options, *unsaved])
         self.typed_words = words_in(" ".join(str(each) for each in entered if type(each) in (str, int, float, Decimal)))
+
+    def amend(self, amendment: Amendment) -> None:
+        self.arguments = [amendment.of_value(each) for each in self.arguments]
+        self.options = {name: amendment.of_value(value) for name, value in self.options.items()}
 
     def replay(self, production: Production, decorate: Callable[[Any], Any] = lambda callee: callee) -> Any:
         """Load the instances, make the call, and commit a session that the function leaves to its caller."""

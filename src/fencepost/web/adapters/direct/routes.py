@@ -13,6 +13,7 @@ from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.frameworks.base import HttpRequest, HttpResponse
 from fencepost.web.adapters.frameworks.operations import Payload
 from fencepost.web.adapters.orms.base import RowGone
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import FunctionName, Production, Words
 
 
@@ -44,9 +45,16 @@ class RouteCall(HttpRequest):
         """The name of the function, since a router does not know the prefix under which it is included."""
         return self.invocation.name
 
+    @property
+    def url_path(self) -> str:
+        return ""
+
     def before_checkpoint(self) -> None:
         self.invocation.note_arguments()
         self.payload = Payload(None, self.invocation.typed_words)
+
+    def amend(self, amendment: Amendment) -> None:
+        self.invocation.amend(amendment)
 
     def note_return(self, result: Any) -> None:
         self.status = result.status_code if _is_response(result) else self._usual_status

@@ -1,17 +1,19 @@
 """What the adapters for HTTP have in common. They alone know methods and status codes."""
 
+import io
 import re
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from http import HTTPMethod, HTTPStatus
-from typing import Self
+from typing import Any, BinaryIO, Self
 from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
 from fencepost.web.adapters.frameworks.operations import Operation, Payload, error_codes_in
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.recordings import WITH_ERRORS
 from fencepost.web.data.units import (
     Delivery,
@@ -100,6 +102,17 @@ def server_error(error: BaseException) -> HttpResponse:
     return HttpResponse(500, error=error_text(error), error_stack=raising_stack(error))
 
 
+def amend_environ(environ: dict[str, Any], body: bytes, amendment: Amendment) -> BinaryIO:
+    """Amend the variables of WSGI, and return the stream of the amended body."""
+    for name, value in environ.items():
+        if isinstance(value, str) and (name == "PATH_INFO" or name.startswith("HTTP_")):
+            environ[name] = amendment.of_text(value)
+    environ["QUERY_STRING"] = amendment.of_form(environ.get("QUERY_STRING", ""))
+    amended = amendment.of_body(environ.get("CONTENT_TYPE", ""), body)
+    environ["CONTENT_LENGTH"] = str(len(amended))
+    return io.BytesIO(amended)
+
+
 class HttpRequest(ABC):
     """An HTTP request as a ``Unit``. Each framework has a subclass."""
 
@@ -119,12 +132,19 @@ class HttpRequest(ABC):
     def route(self) -> str: ...
 
     @property
+    @abstractmethod
+    def url_path(self) -> str: ...
+
+    @property
     def view_class(self) -> type | None:
         """The class of its view, if there is one, once it has been served."""
         return None
 
     def before_checkpoint(self) -> None:  # noqa: B027 - most requests have nothing to prepare
         pass
+
+    @abstractmethod
+    def amend(self, amendment: Amendment) -> None: ...
 
     @abstractmethod
     def respond(self, production: Production) -> HttpResponse:

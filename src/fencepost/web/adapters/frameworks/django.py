@@ -11,8 +11,9 @@ from typing import Any
 
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
-from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
+from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, amend_environ, server_error
 from fencepost.web.adapters.frameworks.operations import MAX_BODY_BYTES, Payload, payload_of, peek
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import Production, Record
 
 MODULE = "django.core.handlers.base"
@@ -58,6 +59,17 @@ def payload_of_request(request: Any) -> Payload:
     return payload_of(content_type, request.META.get("QUERY_STRING", ""), lambda: _peek_body(request))
 
 
+def amend_request(request: Any, amendment: Amendment) -> None:
+    """Amend a request whose body is still unread."""
+    query = request.META.get("QUERY_STRING", "")
+    request._stream = amend_environ(request.META, _peek_body(request), amendment)  # noqa: SLF001 - see `_peek_body`
+    request.path = amendment.of_text(request.path)
+    request.path_info = amendment.of_text(request.path_info)
+    vars(request).pop("headers", None)  # a cached property
+    if request.META["QUERY_STRING"] != query:  # otherwise keep what a test may have assigned
+        vars(request).pop("GET", None)
+
+
 def response_of(response: Any) -> HttpResponse:
     body = b"" if response.streaming else response.content
     return HttpResponse.of(response.status_code, response.headers, body)
@@ -94,6 +106,10 @@ class _Request(HttpRequest):
         return NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
 
     @property
+    def url_path(self) -> str:
+        return str(self.request.path)
+
+    @property
     def view_class(self) -> type | None:
         view: Any = getattr(self.request.resolver_match, "func", None)
         if hasattr(view, "model_admin"):
@@ -102,6 +118,9 @@ class _Request(HttpRequest):
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
+
+    def amend(self, amendment: Amendment) -> None:
+        amend_request(self.request, amendment)
 
     def respond(self, _production: Production) -> HttpResponse:
         """Serve the request again. The settings have been applied along with those of the database."""

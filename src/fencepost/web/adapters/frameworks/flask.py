@@ -11,8 +11,9 @@ from typing import Any
 
 from fencepost.base.private import Library
 from fencepost.program.attributes import patched
-from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
+from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, amend_environ, server_error
 from fencepost.web.adapters.frameworks.operations import Payload, payload_of, peek
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import Production, Record
 
 MODULE = "flask"
@@ -56,10 +57,11 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
 
 
 def _payload_of(environ: dict[str, Any]) -> Payload:
-    def peek_body() -> bytes:
-        return peek(environ["wsgi.input"], environ.get("CONTENT_LENGTH"))
+    return payload_of(environ.get("CONTENT_TYPE", ""), environ.get("QUERY_STRING", ""), lambda: _peek_body(environ))
 
-    return payload_of(environ.get("CONTENT_TYPE", ""), environ.get("QUERY_STRING", ""), peek_body)
+
+def _peek_body(environ: dict[str, Any]) -> bytes:
+    return peek(environ["wsgi.input"], environ.get("CONTENT_LENGTH"))
 
 
 @dataclass
@@ -82,12 +84,19 @@ class _Request(HttpRequest):
         return self.rule or NO_ROUTE
 
     @property
+    def url_path(self) -> str:
+        return str(self.environ.get("PATH_INFO", ""))
+
+    @property
     def view_class(self) -> type | None:
         return type(self.view.__self__) if inspect.ismethod(self.view) else getattr(self.view, "view_class", None)
 
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         context: contextlib.AbstractContextManager[object] = self.app.app_context()
         return context
+
+    def amend(self, amendment: Amendment) -> None:
+        self.environ["wsgi.input"] = amend_environ(self.environ, _peek_body(self.environ), amendment)
 
     def respond(self, production: Production) -> HttpResponse:
         self.app.config.update({name: value for name, value in production.settings.items() if name.isupper()})

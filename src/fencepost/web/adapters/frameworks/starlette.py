@@ -13,6 +13,7 @@ from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
 from fencepost.web.adapters.frameworks.operations import Payload, payload_of
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.units import Production, Record
 
@@ -78,11 +79,11 @@ async def _fetch_body(scope: Scope, receive: Receive) -> list[Message] | None:
 
 def _payload_of(scope: Scope, body: list[Message]) -> Payload:
     headers = {name.lower(): value for name, value in scope.get("headers", ())}
-    return payload_of(
-        headers.get(b"content-type", b""),
-        scope.get("query_string", b""),
-        lambda: b"".join(message.get("body", b"") for message in body),
-    )
+    return payload_of(headers.get(b"content-type", b""), scope.get("query_string", b""), lambda: _joined(body))
+
+
+def _joined(body: list[Message]) -> bytes:
+    return b"".join(message.get("body", b"") for message in body)
 
 
 def _beginning_with(messages: list[Message], receive: Receive) -> Receive:
@@ -113,8 +114,23 @@ class _Request(HttpRequest):
     def route(self) -> str:
         return route_template(self.path, self.routed_scope)
 
+    @property
+    def url_path(self) -> str:
+        return self.path
+
     def application_context(self) -> contextlib.AbstractContextManager[object]:
         return contextlib.nullcontext()
+
+    def amend(self, amendment: Amendment) -> None:
+        scope = self.scope
+        headers = [(name.lower(), value.decode("latin-1")) for name, value in scope.get("headers", ())]
+        body = amendment.of_body(dict(headers).get(b"content-type", ""), _joined(self.body or []))
+        amended = [(name, amendment.of_text(value)) for name, value in headers if name != b"content-length"]
+        amended.append((b"content-length", str(len(body))))
+        scope["headers"] = [(name, value.encode("latin-1")) for name, value in amended]
+        scope["path"] = amendment.of_text(scope["path"])
+        scope["query_string"] = amendment.of_form(scope.get("query_string", b"").decode("latin-1")).encode("latin-1")
+        self.body = [{"type": "http.request", "body": body, "more_body": False}]
 
     def respond(self, production: Production) -> HttpResponse:
         if self.body is None:

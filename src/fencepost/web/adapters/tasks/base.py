@@ -13,6 +13,7 @@ from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
 from fencepost.web.adapters.event_loops import run_in_new_loop
+from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.units import Delivery, Ending, Intent, Outcome, Production, Record, Unit, UnitKind, Words
 
 NO_UNIQUENESS = "{queue} lets two workers run the same task at once"
@@ -37,6 +38,7 @@ class Call:
     discovered = None
     intent = Intent.WRITE
     typed_words = Words()
+    url_path = ""
     is_expected_to_write = True
 
     @property
@@ -45,6 +47,9 @@ class Call:
 
     def before_checkpoint(self) -> None:
         pass
+
+    def amend(self, amendment: Amendment) -> None:
+        raise NotImplementedError("only a unit with a caller gets a rival")
 
     def note_return(self, _result: object) -> None:
         self.outcome = RETURNS
