@@ -19,6 +19,8 @@ class Scenario(Enum):
     """The same request is made twice at once."""
     TWO_USERS = auto()
     """Two users make it at once."""
+    RIVAL = auto()
+    """It is made at the same time as a variation of itself: for another row, with a fresh key, or in another order."""
     PAIR = auto()
     """It is made at the same time as a different request."""
     EARLY_START = auto()

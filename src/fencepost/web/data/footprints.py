@@ -12,6 +12,14 @@ Column = tuple[str, str]
 """A table, and the name of one of its columns."""
 
 
+class Transition(NamedTuple):
+    """What a request does to a cell that it has read, such as a status."""
+
+    column: Column
+    before: str
+    after: str
+
+
 @dataclass(frozen=True, kw_only=True)
 class Footprint:
     """The tables and columns that a request uses, without sessions, logs, statistics and times of last use."""
@@ -23,6 +31,7 @@ class Footprint:
     referenced: frozenset[str] = frozenset()
     """The tables to which its new rows refer."""
     changed: frozenset[Column] = frozenset()
+    transitions: frozenset[Transition] = frozenset()
     written_back: Mapping[Column, CallSite | None] = field(default_factory=dict)
     """The columns to which it assigns the value that it has read, each with the line that saves them."""
     sought: frozenset[Region] = frozenset()

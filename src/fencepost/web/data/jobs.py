@@ -31,6 +31,11 @@ def features_of_pair(*requests: RecordedUnit) -> Features:
     return frozenset({frozenset(request.endpoint for request in requests)})
 
 
+def features_of_rivalry(endpoint: str, subject: Hashable) -> Features:
+    """Return the features of two requests to one endpoint. ``subject`` is the column or the check that they vie for."""
+    return frozenset({("rivalry", endpoint, subject)})
+
+
 @dataclass(frozen=True)
 class IsWanted:
     """Asks whether a job with these features may be needed, so that most redundant jobs are never submitted."""
@@ -65,6 +70,8 @@ class Job:
     is_other_payload: bool = False
     """Whether the request does nothing new at its endpoint, but may change other columns."""
     is_from_pool: bool = False
+    is_rivalry: bool = False
+    """Whether it is a pair at one endpoint that is raced only if the first request gets the other refused."""
     memory_bytes: int = 0
     """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
     trial: Trial | None = None
@@ -93,7 +100,7 @@ class Job:
     @property
     def is_optional(self) -> bool:
         """Whether its endpoint counts as fully examined without it."""
-        return self.is_survey or self.is_from_pool
+        return self.is_survey or self.is_from_pool or self.is_rivalry
 
     @property
     def pair(self) -> Pair:
@@ -107,6 +114,13 @@ class Job:
 @dataclass(frozen=True)
 class OfferReader:
     """Offers a request that may show harm in any job; see ``scenarios/readers.py``. Its checkpoint is attached."""
+
+    recording: RecordedUnit
+
+
+@dataclass(frozen=True)
+class OfferRefusal:
+    """Offers a refused request as a rival for those of other tests. Its checkpoint is attached."""
 
     recording: RecordedUnit
 

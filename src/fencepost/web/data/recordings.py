@@ -90,7 +90,7 @@ class Snapshot:
 
 @dataclass(frozen=True, kw_only=True)
 class RecordedUnit:
-    """A ``Unit`` that a test has run, and that has written to the database or is a reader."""
+    """A ``Unit`` that a test has run, and that has written to the database, is a reader, or was refused."""
 
     kind: UnitKind = UnitKind.REQUEST
     endpoint: str
@@ -102,6 +102,7 @@ class RecordedUnit:
     """Its number among the requests of that test to the same route, whatever their operations are."""
     intent: Intent = Intent.WRITE
     typed_words: Words = field(default=frozenset(), repr=False)
+    url_path: str = field(default="", repr=False)
     delivery: Delivery = field(default_factory=Delivery)
     code: str
     """The code of its outcome in the test, such as an HTTP status."""
@@ -117,6 +118,8 @@ class RecordedUnit:
     """The names of the invariants that apply to its test."""
     writes: frozenset[Use] = frozenset()
     clock: Clock = field(default_factory=Clock)
+    is_refused: bool = False
+    """Whether its test saw it refused. It is kept only as the rival of an accepted request, on the rows of that."""
     is_discovered: bool = False
     is_arrangement: bool = False
     """Whether it is a discovered function that seems only to prepare the rows of its test."""

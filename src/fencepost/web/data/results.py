@@ -36,6 +36,7 @@ class Competition(StrEnum):
 
     TWO_USERS = "two_users"
     LAST_ONE = "last_one"
+    RIVAL = "rival"
     OVERLAP = "overlap"
     REDELIVERY = "redelivery"
     EARLY_START = "early_start"

@@ -48,7 +48,7 @@ from fencepost.web.explanation.regression_tests.writer import Participants, Regr
 from fencepost.web.scenarios.crashes import HarmfulCrash, explore_crashes
 from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
 from fencepost.web.scenarios.followers import Followers
-from fencepost.web.scenarios.pairs.staging import staged
+from fencepost.web.scenarios.pairs.staging import require_rivalry, staged
 from fencepost.web.scenarios.pairs.survey import footprint_of
 from fencepost.web.scenarios.protection import examined_run
 from fencepost.web.scenarios.races import HarmfulRace, RequestRace
@@ -129,13 +129,15 @@ class Examination:
                 self._results.examined_runs.append(examined_run(once, replayer.recording))
             return footprint_of(once)
 
-    def examine_pair(self, first: Replayer, second: Replayer) -> None:
+    def examine_pair(self, first: Replayer, second: Replayer, *, is_rivalry: bool = False) -> None:
         """Race two different requests. Raise ``Unstaged`` if they cannot be raced."""
         declarations = self._options.declarations
         delivery = declarations.delivery_of(first.recording)
         if first.recording.endpoint == second.recording.endpoint and not delivery.may_overlap:
             raise Unstaged(delivery.overlap_rule)
         with staged(self._copy, [ActorPart(first), ActorPart(second)], declarations) as pair:
+            if is_rivalry:
+                require_rivalry(pair)
             self._note_conduct(pair.testbed, pair.parts, Scenario.PAIR)
             race = self._race(pair.testbed, pair.parts, pair.alone, Scenario.PAIR)
             participants = Participants(pair.parts, pair.parts[pair.host].replayer, is_aligned=pair.is_aligned)
@@ -221,7 +223,7 @@ class Examination:
             self._report(notes, usual.scenario, Participants([part, part], part.replayer))
 
     def _compete(self, part: ActorPart, contention: Contention, worklist: Worklist) -> None:
-        """Let two users make the request, or let there be enough for only one request."""
+        """Race the request against a rival, or let there be enough for only one request."""
         try:
             with prepared_contention(self._copy, part, contention) as prepared:
                 if worklist.admits(contention, prepared):

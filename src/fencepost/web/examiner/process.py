@@ -84,7 +84,7 @@ class Examiner:
         examination = Examination(copy, self.options, state.results, followers, is_trial=job.trial is not None)
         state.conduct = examination.conduct
         if others:
-            examination.examine_pair(first, *others)
+            examination.examine_pair(first, *others, is_rivalry=job.is_rivalry)
             state.is_examined = True
         elif job.is_survey:  # it does not count as examined, so that a few more payloads get a turn
             state.footprint = examination.survey(first)

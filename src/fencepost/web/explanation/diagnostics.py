@@ -189,10 +189,12 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
 
 
 def with_notes_on_contention(finding: Finding, contention: Contention) -> Finding:
-    """Say how the rows differ from those of the test."""
+    """Say how the second request and the rows differ from those of the test."""
     notes = list(finding.diagnostic.notes)
-    if contention.twin:
-        finding = replace(finding, background=[*finding.background, "user B is a copy of the test's user"])
+    if contention.rival and contention.scenario is Scenario.TWO_USERS:  # the headline says that much
+        finding = replace(finding, background=[*finding.background, contention.rival.description])
+    elif contention.rival:
+        notes.append(contention.rival.description)
     if contention.scarcity:
         notes.append(f"this ran with {contention.scarcity}, so that there is enough for only one request")
     return replace(finding, contention=contention.name, diagnostic=replace(finding.diagnostic, notes=notes))

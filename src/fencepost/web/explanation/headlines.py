@@ -39,7 +39,7 @@ _CRASH_SYMPTOMS = {
 }
 _CONSEQUENCES = {
     (Evidence.DOUBLE_GAIN, ChangeType.INSERT): "{name} gets a row too many",
-    (Evidence.WRONG_VALUE, ChangeType.INSERT): "a new row of {name} gets a wrong number",
+    (Evidence.WRONG_VALUE, ChangeType.INSERT): "a new row of {name} gets a wrong value",
     (Evidence.WRONG_VALUE, ChangeType.UPDATE): "{name} is left with a wrong value",
     (Evidence.LOST_DATA, ChangeType.INSERT): "a row of {name} is lost, even after a retry",
     (Evidence.LOST_DATA, ChangeType.UPDATE): "its change to {name} is lost, even after a retry",
@@ -87,7 +87,7 @@ def _occasion(scenario: Scenario, first: RecordedUnit, second: RecordedUnit) -> 
     if scenario is Scenario.TWO_USERS:
         return f"two users send {first.endpoint} at once"
     verb, input_ = ("is sent", "payloads") if first.kind is UnitKind.REQUEST else ("runs", "arguments")
-    difference = f", with different {input_}" if scenario is Scenario.PAIR else ""
+    difference = f", with different {input_}" if scenario in (Scenario.PAIR, Scenario.RIVAL) else ""
     return f"{first.endpoint} {verb} twice at once{difference}"
 
 

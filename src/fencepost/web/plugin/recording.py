@@ -91,15 +91,20 @@ class RecordingHooks:
         if self._watch is not None:
             is_affected = self._watch.end_test(item, recorder.results)
         readers = recorder.take_readers()
+        refusals = recorder.take_refusals()
         try:
             offer_readers(readers, service)
+            candidates = []
             if self._watch is not None and not is_affected and (self._watch.is_idle or not has_pool):
                 self._discard_candidates()  # no pair will need them
-            candidates = recorder.take_candidates()
-            submit_new(candidates, service, with_surveys=has_pool, is_affected=is_affected)
+            else:
+                candidates = recorder.take_candidates()
+                submit_new(candidates, refusals, service, has_pool=has_pool, is_affected=is_affected)
         finally:
             for reader in readers:
                 reader.checkpoint.close()
+            for refusal in refusals:
+                refusal.close()
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():
@@ -120,7 +125,7 @@ class RecordingHooks:
             service.ask(Results(failures=[failure]))
 
     def _discard_candidates(self) -> None:
-        for candidate in self._recorder.take_candidates():
+        for candidate in self._recorder.take_candidates() + self._recorder.take_refusals():
             candidate.close()
         for reader in self._recorder.take_readers():
             reader.checkpoint.close()

@@ -9,7 +9,16 @@ from typing import NamedTuple, Self
 import psutil
 
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Features, IsKnown, IsWanted, Job, OfferReader, features_of_pair
+from fencepost.web.data.jobs import (
+    Features,
+    IsKnown,
+    IsWanted,
+    Job,
+    OfferReader,
+    OfferRefusal,
+    features_of_pair,
+    features_of_rivalry,
+)
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.units import Intent, UnitKind
 from fencepost.web.recording.traces import RequestTrace
@@ -85,8 +94,15 @@ def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
     return lines if recording.intent is Intent.READ else lines | {(recording.endpoint, recording.written_tables)}
 
 
-def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_surveys: bool, is_affected: bool) -> None:
-    """Submit the requests that do something new, and close all checkpoints.
+def submit_new(
+    candidates: Sequence[Candidate],
+    refusals: Sequence[Candidate],
+    service: Channel,
+    *,
+    has_pool: bool,
+    is_affected: bool,
+) -> None:
+    """Submit the requests that do something new, and close the checkpoints of the candidates.
 
     If the edits of ``--fencepost-changed`` do not affect their test, they are only partners for the requests of others.
     """
@@ -94,15 +110,16 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         for candidate in candidates:
             stack.callback(candidate.close)
         distinct = _distinct(candidates)
-        for pair in _pairs(distinct) if is_affected else ():
-            job = _job(pair, features_of_pair(*(each.recording for each in pair)))
+        pairs = [(pair, _job(pair, features_of_pair(*(each.recording for each in pair)))) for pair in _pairs(distinct)]
+        rivalries = list(_rivalries(candidates, refusals))
+        for pair, job in pairs + rivalries if is_affected else ():
             if service.ask(IsWanted(job.features)):
                 with _branches(pair, job) as branches:
                     service.ask(job, branches)
 
         ordered = sorted(distinct, key=lambda each: (each.is_set_up, -len(each.features)))
         jobs = [(candidate, _own_job(candidate, service)) for candidate in ordered]
-        jobs += _surveys(candidates, service) if with_surveys else []
+        jobs += _surveys(candidates, service) if has_pool else []
         if not is_affected:
             # The callers that may hold a lock for a discovered function are not examined, so it cannot be a partner.
             jobs = [
@@ -118,6 +135,11 @@ def submit_new(candidates: Sequence[Candidate], service: Channel, *, with_survey
         ]
         for candidate, job, branches in wanted:
             service.ask(job, [candidate.checkpoint.channel, *branches] if job.joins_pool else branches)
+        paired = {refusal.checkpoint for (_, refusal), _ in rivalries}
+        unpaired = [refusal for refusal in refusals if refusal.checkpoint not in paired]
+        for refusal in unpaired if has_pool else ():
+            recording = replace(refusal.recording, is_partner=not is_affected)
+            service.ask(OfferRefusal(recording), [refusal.checkpoint.channel])
 
 
 def offer_readers(readers: Sequence[Follower], service: Channel) -> None:
@@ -175,6 +197,26 @@ def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candida
         may_overwrite = earlier.trace.updated_tables & later.trace.updated_tables
         if are_different and may_overwrite and Intent.READ not in (earlier.recording.intent, later.recording.intent):
             yield later, earlier
+
+
+def _rivalries(
+    candidates: Sequence[Candidate], refusals: Sequence[Candidate]
+) -> Iterator[tuple[tuple[Candidate, Candidate], Job]]:
+    """Yield each refused request with the latest accepted one at its endpoint, which may be the reason for the refusal.
+
+    The refusal of an exact repeat is left to the double submit.
+    """
+    for refusal in refusals:
+        ours = refusal.recording
+        for accepted in reversed(candidates):
+            theirs = accepted.recording
+            if theirs.endpoint != ours.endpoint or theirs.ordinal >= ours.ordinal:
+                continue
+            is_repeat = (theirs.url_path, theirs.typed_words) == (ours.url_path, ours.typed_words)
+            if not is_repeat and ours.used_among(theirs.written_tables):
+                job = _job([accepted, refusal], features_of_rivalry(ours.endpoint, refusal.trace.uses))
+                yield (accepted, refusal), replace(job, followers=(), is_rivalry=True)
+            break
 
 
 @contextlib.contextmanager

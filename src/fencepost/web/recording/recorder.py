@@ -39,6 +39,8 @@ MAX_KEPT = 20
 """The most requests with different features that one test keeps. Each checkpoint is a process."""
 READERS_PER_QUERY = 3
 """How many requests with the same query may become readers. The first ones may be refused, or find no rows."""
+MAX_REFUSALS = 4
+"""The most refused requests that one test keeps."""
 
 _EXCLUDED = Unsuitable("is excluded")
 
@@ -78,6 +80,7 @@ class Recorder:
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._handoffs = Handoffs(self._own_trace.get)
         self._candidates: list[Candidate] = []
+        self._refusals: list[Candidate] = []
         self._keeps_readers = keeps_readers
         self._readers: list[Follower] = []
         self._queries: Counter[Hashable] = Counter()
@@ -129,6 +132,13 @@ class Recorder:
             self._ordinals.clear()
             self._seen.update(feature for candidate in candidates for feature in candidate.features)
         return candidates
+
+    def take_refusals(self) -> list[Candidate]:
+        """Return the refused requests since the last call. The caller must close them."""
+        with self._lock:
+            refusals = self._refusals
+            self._refusals = []
+        return refusals
 
     def take_readers(self) -> list[Follower]:
         """Return the readers since the last call. The caller must close their checkpoints."""
@@ -229,6 +239,7 @@ class Recorder:
     def _begin(self, request: Unit, trace: RequestTrace) -> Checkpoint | None:
         checkpoint = None
         trace.discovered = request.discovered
+        trace.may_be_refused = request.kind is UnitKind.REQUEST and request.intent is not Intent.READ
         self._prepare(request, trace)
         with self._lock:
             if not request.discovered:
@@ -310,6 +321,8 @@ class Recorder:
         if checkpoint is not None and not request.discovered:
             is_kept |= self._keep_as_follower(request, trace, checkpoint)
             is_kept |= self._keep_as_reader(request, trace, checkpoint)
+        if checkpoint is not None:
+            is_kept |= self._keep_as_refusal(request, trace, checkpoint)
         if checkpoint is not None and not is_kept:
             checkpoint.close()
 
@@ -342,6 +355,23 @@ class Recorder:
             return False
         recording = replace(candidate.recording, clock=candidate.checkpoint.clock)
         self._candidates.append(replace(candidate, recording=recording))
+        return True
+
+    def _keep_as_refusal(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
+        """Keep a request that was refused, also with a page that shows a form again, after it has read some rows."""
+        outcome = request.outcome
+        if not trace.may_be_refused or outcome is None or outcome.has_failed or trace.snapshot is None:
+            return False
+        is_refused = outcome.ending is Ending.REFUSED or not trace.writes
+        if not is_refused or len(self._refusals) == MAX_REFUSALS or not self._endpoints.admits(request.endpoint):
+            return False
+        try:
+            candidate = self._candidate(request, trace, checkpoint)
+            checkpoint.wait_until_detached()
+        except NotExamined:
+            return False
+        recording = replace(candidate.recording, used_tables=trace.used_tables, clock=checkpoint.clock, is_refused=True)
+        self._refusals.append(replace(candidate, recording=recording))
         return True
 
     def _keep_as_follower(self, request: Unit, trace: RequestTrace, checkpoint: Checkpoint) -> bool:
@@ -413,6 +443,7 @@ class Recorder:
             ordinal_at_route=trace.ordinals[1],
             intent=request.intent,
             typed_words=request.typed_words,
+            url_path=request.url_path,
             delivery=request.delivery,
             code=outcome.code,
             orm=trace.orm,

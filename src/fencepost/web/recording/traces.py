@@ -47,6 +47,8 @@ class RequestTrace:
         self.ordinals = (1, 1)
         """Its number among the units of its test at the same endpoint, and at the same route."""
         self.is_arrangement = False
+        self.may_be_refused = False
+        """Whether it is meant to write. It may then be kept as a refusal, with a snapshot although it never writes."""
         self.new_queries: set[Hashable] = set()
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
         self.has_own_writes = False
@@ -86,6 +88,10 @@ class RequestTrace:
     def path(self) -> Hashable:
         """What tells its branch from another one of the same code: the ``relevant_uses``, and the assigned columns."""
         return frozenset(self.relevant_uses), frozenset(self._assignments)
+
+    @property
+    def uses(self) -> frozenset[Use]:
+        return frozenset(self._uses)
 
     @property
     def awaits_flush(self) -> bool:
@@ -151,12 +157,11 @@ class RequestTrace:
                 self._take_snapshot(statement)
 
     def _add_query(self, statement: OrmStatement, query: Hashable) -> None:
-        if self._is_new_query is None or not self._is_new_query(query):
-            return
-        self.new_queries.add(query)
-        if self.orm is None and self.obstacle is None:
+        if self._is_new_query is not None and self._is_new_query(query):
+            self.new_queries.add(query)
+        if (self.new_queries or self.may_be_refused) and self.orm is None and self.obstacle is None:
             self.orm = statement.orm
-            with contextlib.suppress(Exception):  # it is then no reader, which is no obstacle
+            with contextlib.suppress(Exception):  # it is then no reader and no rival, which is no obstacle
                 self.snapshot = take_snapshot(statement.connection, statement.vendor)
 
     def _accesses_of(self, statement: OrmStatement) -> frozenset[TableAccess]:

@@ -12,7 +12,7 @@ from fencepost.races.public import RaceWarning
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
-from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable
 from fencepost.web.data.recordings import WITH_ERRORS, without_operation
 from fencepost.web.data.results import Results
@@ -32,13 +32,15 @@ from fencepost.web.regression.reexamination import reexamine
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.scenarios.early_starts import early_tasks, start_early
 from fencepost.web.scenarios.pairs.staging import staged
-from fencepost.web.scenarios.rivals.limits import contention_again
+from fencepost.web.scenarios.rivals.recreation import contention_again
+from fencepost.web.scenarios.rivals.rival import RivalKind
 
 
 class ReplayFixture:
     """The requests that the original test has made, and a copy of its database.
 
-    Call ``request``, ``two_users`` or ``pair`` first. Then ``fencepost.race`` and the queries work on the copy.
+    Call ``request``, ``two_users``, ``rivals`` or ``pair`` first. Then ``fencepost.race`` and the queries work on
+    the copy.
     """
 
     def __init__(
@@ -77,7 +79,7 @@ class ReplayFixture:
         try:
             part = self._part(endpoint, status, ordinal)
             if scarce is not None:
-                return self._begin_contention(part, Scenario.DOUBLE_SUBMIT, scarce)[0]
+                return self._begin_contention(part, None, scarce)[0]
             return self._begin(part) if self._prepared is None else self._join(part)
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
@@ -87,21 +89,46 @@ class ReplayFixture:
     ) -> list[RequestActor]:
         """Like ``request``, but return two actors: the request of the test's user, and that of a copy of the user."""
         __tracebackhide__ = True
+        return self.rivals(endpoint, kind=RivalKind.USER, status=status, ordinal=ordinal, scarce=scarce)
+
+    def rivals(
+        self, endpoint: str, *, kind: str, status: int | None = None, ordinal: int = 1, scarce: str | None = None
+    ) -> list[RequestActor]:
+        """Like ``request``, but return two actors: the request of the test, and one that is made up from it.
+
+        ``kind`` says how the second one differs: ``sibling``, ``fresh-key``, ``reversed-list``, ``user`` or
+        ``user-with-fresh-key``.
+        """
+        __tracebackhide__ = True
+        if kind not in list(RivalKind):
+            raise Inconclusive(f"there is no rival of the kind {kind!r}; choose one of {', '.join(RivalKind)}")
         try:
-            return self._begin_contention(self._part(endpoint, status, ordinal), Scenario.TWO_USERS, scarce)
+            return self._begin_contention(self._part(endpoint, status, ordinal), RivalKind(kind), scarce)
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
 
     def recorded(
-        self, endpoint: str, *, status: int | None = None, ordinal: int = 1, test: str | None = None
+        self,
+        endpoint: str,
+        *,
+        status: int | None = None,
+        ordinal: int = 1,
+        test: str | None = None,
+        refused: bool = False,
     ) -> Recorded:
-        """Return an argument for ``pair``. ``test`` is one of those in the marker, and by default the first."""
+        """Return an argument for ``pair``.
+
+        ``test`` is one of those in the marker, and by default the first. With ``refused``, the request is one that
+        this test saw refused, and that works on the rows of the other request.
+        """
         __tracebackhide__ = True
         original = self._originals.get(test or self._original.test)
         if original is None:
             raise Inconclusive(f"add {test} to the arguments of @pytest.mark.fencepost_replay")
         try:
-            candidate = original.candidate(endpoint, None if status is None else str(status), ordinal)
+            candidate = original.candidate(
+                endpoint, None if status is None else str(status), ordinal, is_refused=refused
+            )
             return Recorded(self._part_of(candidate))
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
@@ -252,13 +279,13 @@ class ReplayFixture:
             raise obstacle
         return self._request(part, alone)
 
-    def _begin_contention(self, part: ActorPart, scenario: Scenario, scarce: str | None) -> list[RequestActor]:
+    def _begin_contention(self, part: ActorPart, kind: RivalKind | None, scarce: str | None) -> list[RequestActor]:
         if self._prepared is not None:
-            raise Inconclusive("two_users() and scarce= change the rows, so they must come before any other request")
+            raise Inconclusive("two_users(), rivals() and scarce= change the rows, so they must come first")
         copy = self._copy_for(part)
         with usual_testbed(copy, part, self._workspace.options.declarations) as (_, once):
             pass
-        prepared = self._testbed_context.enter_context(contention_again(copy, part, once, scenario, scarce))
+        prepared = self._testbed_context.enter_context(contention_again(copy, part, once, kind, scarce))
         self._hand_to_race(copy, prepared.testbed)
         return [self._request(each, alone) for each, alone in zip(prepared.parts, prepared.alone, strict=True)]
 

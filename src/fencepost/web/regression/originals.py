@@ -130,16 +130,18 @@ class OriginalRun:
 
     test: str
     candidates: Sequence[Candidate]
+    refusals: Sequence[Candidate]
     results: Results
     failure: str | None
     skip_reason: str | None
 
-    def candidate(self, endpoint: str, code: str | None, ordinal: int) -> Candidate:
+    def candidate(self, endpoint: str, code: str | None, ordinal: int, *, is_refused: bool = False) -> Candidate:
         """Return one of the requests.
 
         Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed.
         """
-        for candidate in self.candidates:
+        candidates = self.refusals if is_refused else self.candidates
+        for candidate in candidates:
             recording = candidate.recording
             if (recording.endpoint, recording.ordinal) != (endpoint, ordinal):
                 continue
@@ -152,9 +154,10 @@ class OriginalRun:
             raise NotExamined(f"cannot be replayed: {self.results.failures[0]}")
         if obstacles := self.results.endpoint(endpoint).obstacles:
             raise obstacles[0]
-        made = [f"{each.recording.endpoint} (ordinal={each.recording.ordinal})" for each in self.candidates]
+        made = [f"{each.recording.endpoint} (ordinal={each.recording.ordinal})" for each in candidates]
+        sort = "refused" if is_refused else "writing"
         raise NotExamined(
-            f"(ordinal={ordinal}) is not among the writing requests of {self.test}: {', '.join(made) or 'none'}"
+            f"(ordinal={ordinal}) is not among the {sort} requests of {self.test}: {', '.join(made) or 'none'}"
         )
 
 
@@ -165,13 +168,16 @@ def running(original: pytest.Item, nextitem: pytest.Item | None, *, log: bool = 
     recorder.test = own_node_id(original)
     recorder.invariants = invariants_for(original)
     candidates = []
+    refusals = []
     try:
         with recorder.installed(), recorder.watching(original):
             reports = run_test(original, log=log, nextitem=nextitem)
         candidates = recorder.take_candidates()
+        refusals = recorder.take_refusals()
         yield OriginalRun(
             test=recorder.test,
             candidates=candidates,
+            refusals=refusals,
             results=recorder.results,
             failure=next((report.longreprtext for report in reports if report.failed), None),
             skip_reason=next(
@@ -180,5 +186,5 @@ def running(original: pytest.Item, nextitem: pytest.Item | None, *, log: bool = 
             ),
         )
     finally:
-        for candidate in [*candidates, *recorder.take_candidates()]:
+        for candidate in [*candidates, *refusals, *recorder.take_candidates(), *recorder.take_refusals()]:
             candidate.close()

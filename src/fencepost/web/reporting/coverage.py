@@ -16,6 +16,7 @@ EndpointsByReason = Mapping[str, list[str]]
 COMPETITION_NAMES = {
     Competition.TWO_USERS: "between two users",
     Competition.LAST_ONE: "for the last item in stock",
+    Competition.RIVAL: "with a variation of the request",
     Competition.OVERLAP: "between two runs",
     Competition.REDELIVERY: "with a second delivery",
     Competition.EARLY_START: "with an enqueued task",

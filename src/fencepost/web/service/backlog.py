@@ -25,6 +25,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 
 from fencepost.web.data.channel import Channel
+from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import (
     Await,
     BacklogStatus,
@@ -35,6 +36,7 @@ from fencepost.web.data.jobs import (
     JobState,
     Review,
     features_of_pair,
+    features_of_rivalry,
 )
 from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
@@ -139,7 +141,7 @@ class Backlog:
                 own, *checkpoints = checkpoints
                 member = Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
                 self._newcomers[self._numbers + 1] = member
-            if job.is_pair:
+            if job.is_pair and not job.is_rivalry:
                 self._pool.exclude(job.pair)
             self._open_job(job, checkpoints)
             self._update()
@@ -147,6 +149,14 @@ class Backlog:
     def add_reader(self, recording: RecordedUnit, checkpoint: Channel) -> None:
         with self._changed:
             self._readers.add(recording, checkpoint)
+
+    def add_refusal(self, recording: RecordedUnit, checkpoint: Channel) -> None:
+        """Let a refused request join the pool in its turn. It needs no job, since it leaves no footprint."""
+        with self._changed:
+            self._numbers += 1
+            member = Member(recording, checkpoint, memory_bytes=0, is_other_payload=True, footprint=Footprint())
+            self._newcomers[self._numbers] = member
+            self._update()
 
     def note_end_of_tests(self) -> None:
         with self._changed:
@@ -233,11 +243,7 @@ class Backlog:
 
     def _update(self) -> None:
         self._remove_redundant()
-        for members in self._new_pairs():
-            requests = [member.recording for member in members]
-            size = sum(member.memory_bytes for member in members)
-            job = Job(requests=requests, features=features_of_pair(*requests), is_from_pool=True, memory_bytes=size)
-            self._open_job(job, [branch_of(member.checkpoint) for member in members])
+        self._admit_newcomers()
         self._plan_reviews()
         if self._wait_budget.has_run_out:
             self._make_room()
@@ -246,8 +252,8 @@ class Backlog:
         assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
         self._changed.notify_all()
 
-    def _new_pairs(self) -> Iterator[Choice]:
-        """Yield the pairs that the pool chooses now.
+    def _admit_newcomers(self) -> None:
+        """Open a job for each pair that the pool chooses now.
 
         The requests join the pool in the order of their jobs, each once its first stage has ended.
         """
@@ -256,10 +262,27 @@ class Backlog:
             member = self._newcomers.pop(number)
             if member.footprint is None:
                 member.checkpoint.close()
-            else:
-                yield from self._pool.add(member)
+                continue
+            for rivals, column in self._pool.rivals_of(member):
+                features = features_of_rivalry(member.recording.endpoint, column)
+                if self._deduplicator.is_open(features):
+                    self._open_pair(rivals, features)
+            for choice in self._pool.add(member):
+                self._open_pair(choice)
         if self._have_tests_ended and not self._newcomers:
-            yield from self._pool.drain()
+            for choice in self._pool.drain():
+                self._open_pair(choice)
+
+    def _open_pair(self, members: Choice, rivalry: Features | None = None) -> None:
+        requests = [member.recording for member in members]
+        job = Job(
+            requests=requests,
+            features=rivalry or features_of_pair(*requests),
+            is_from_pool=True,
+            is_rivalry=rivalry is not None,
+            memory_bytes=sum(member.memory_bytes for member in members),
+        )
+        self._open_job(job, [branch_of(member.checkpoint) for member in members])
 
     def _plan_reviews(self) -> None:
         """Let the jobs go on whose notes are left out, and the others once no reader and no note can come any more."""
@@ -324,7 +347,7 @@ class Backlog:
         results.add(open_job.state.results)
         if open_job.state.is_finished or not (open_job.stages or self._need_for(open_job) is Need.NEEDED):
             return results
-        if open_job.job.is_from_pool:
+        if open_job.job.is_from_pool or open_job.job.is_rivalry:
             results.pairs.left_out.add(open_job.job.pair)
         elif not open_job.job.is_survey:
             results.unfinished = 1

@@ -66,7 +66,7 @@ def _protection_of(call: DirectCall, finding: Finding, results: Results) -> Prot
         return _against_crash(call, finding, others)
 
     protection = min(write.protection for use in call.writes for write in _outermost_calls(use, others))
-    if finding.scenario is Scenario.PAIR:  # a lock keeps out only the requests that ask for it
+    if finding.scenario in (Scenario.PAIR, Scenario.RIVAL):  # a lock keeps out only the requests that ask for it
         return min(protection, Protection.POSSIBLE)
     if finding.is_exception:  # a caller may catch it, and try again
         return max(protection, Protection.POSSIBLE)

@@ -7,6 +7,9 @@ among the best that the budget allows. The last ones get theirs when the tests h
 The pairs are ranked breadth first: each subject of a conflict, such as a column, gets a pair before any gets a second.
 Among equals, the endpoints go first that have been in the fewest pairs.
 
+Two requests to one endpoint that may rule each other out are *rivals*; see ``rivalries.py``. They take nothing from the
+budget, and the rest of this note does not apply to them.
+
 Invariants
 ----------
 - The choice depends only on the order in which the requests are added.
@@ -23,6 +26,7 @@ from typing import NamedTuple
 
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.footprints import (
+    Column,
     Conflict,
     ConflictKind,
     Footprint,
@@ -31,6 +35,7 @@ from fencepost.web.data.footprints import (
 )
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, pair_of
+from fencepost.web.service.rivalries import contested_column
 
 MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
@@ -42,6 +47,8 @@ Each member is an idle fork, which takes only the pages that its test process ha
 """
 MAX_DISCOVERED = 12
 """The further room for discovered functions, which must not push out a request."""
+MAX_REFUSED = 8
+"""The further room for refused requests."""
 
 
 @dataclass(eq=False)
@@ -65,6 +72,13 @@ class _Entry(NamedTuple):
     test: str
     footprint: Footprint
     is_partner: bool
+
+
+class _Room(NamedTuple):
+    """A part of the pool. Its members push out only each other."""
+
+    name: str
+    size: int
 
 
 Choice = tuple[Member, Member]
@@ -95,6 +109,19 @@ class Pool:
         """Never choose this pair. It is of one test, and is raced whatever the budget is."""
         self._taken.add(pair)
 
+    def rivals_of(self, member: Member) -> Iterator[tuple[Choice, Column]]:
+        """Yield a newcomer with each of its rivals, an accepted request first, and the column for which they vie."""
+        for other in self._members:
+            first, second = (other, member) if member.recording.is_refused else (member, other)
+            ours, theirs = first.recording, second.recording
+            assert first.footprint is not None  # see `add`
+            assert second.footprint is not None
+            is_other_request = ours.endpoint == theirs.endpoint and ours.typed_words != theirs.typed_words
+            if not is_other_request or (ours.is_partner and theirs.is_partner):
+                continue
+            if column := contested_column(first.footprint, theirs, second.footprint):
+                yield (first, second), column
+
     def add(self, member: Member) -> Iterator[Choice]:
         """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
         assert member.footprint is not None  # without one, a request does not get here
@@ -109,9 +136,8 @@ class Pool:
         self._members[member] = entry
         if not member.is_other_payload:
             self._requests += 1
-        is_discovered = member.recording.is_discovered
-        alike = [each for each in self._members if each.recording.is_discovered == is_discovered]
-        if len(alike) > (MAX_DISCOVERED if is_discovered else MAX_MEMBERS):
+        alike = [each for each in self._members if _room_for(each) == _room_for(member)]
+        if len(alike) > _room_for(member).size:
             oldest = alike[0]
             yield from self._take([each for each in self._best() if oldest in each[0]])
             self._remove(oldest)
@@ -156,6 +182,12 @@ class Pool:
         del self._members[member]
         self._conflicts = {choice: found for choice, found in self._conflicts.items() if member not in choice}
         member.checkpoint.close()
+
+
+def _room_for(member: Member) -> _Room:
+    if member.recording.is_refused:
+        return _Room("refused", MAX_REFUSED)
+    return _Room("discovered", MAX_DISCOVERED) if member.recording.is_discovered else _Room("requests", MAX_MEMBERS)
 
 
 def _rank(

@@ -31,6 +31,7 @@ from fencepost.web.data.jobs import (
     Job,
     JobState,
     OfferReader,
+    OfferRefusal,
     Review,
     TestsEnded,
 )
@@ -86,6 +87,8 @@ class Service:
                 self._backlog.add(message, checkpoints)
             case OfferReader():
                 self._backlog.add_reader(message.recording, checkpoints[0])
+            case OfferRefusal():
+                self._backlog.add_refusal(message.recording, checkpoints[0])
             case Results():
                 self._backlog.add_results(message)
             case TestsEnded():

@@ -6,7 +6,7 @@ the second request writes nothing and answers differently than it does by itself
 """
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Self
@@ -178,6 +178,17 @@ class Baseline:
     def with_logs(self) -> Self:
         alone = [run.with_logs() for run in self.alone]
         return replace(self, alone=alone, serial=[run.with_logs() for run in self.serial])
+
+
+def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
+    """Return whether B is refused if it runs after A.
+
+    A refusal may look like success, as with a flash message. The request then leaves the tables alone.
+    """
+    if serial.outlines[1] != second_alone.outlines[0]:
+        return True
+    writes = [each for each in serial.statements if each.actor == 1 and each.has_changed_rows]
+    return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)
 
 
 def write_differently(alone: Sequence[RequestRun]) -> bool:

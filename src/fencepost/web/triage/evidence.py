@@ -151,9 +151,23 @@ def _both_are_granted(race: RequestRun, baseline: Baseline, scenario: Scenario) 
     """Return whether two accepted requests have gained something other than a row. A mere deletion is no gain."""
     verbs = [{change.verb for change in run.changes} for run in baseline.alone]
     only_deletes = any(ChangeType.DELETE in each and ChangeType.UPDATE not in each for each in verbs)
+    if _are_for_siblings(baseline):
+        return True
     if only_deletes and scenario is not Scenario.DOUBLE_SUBMIT and race.logins <= baseline.serial[0].logins:
         return _admits_twice(race, baseline)
     return (bool(race.changes) and gains_beyond_rows(race, baseline, scenario)) or _admits_twice(race, baseline)
+
+
+def _are_for_siblings(baseline: Baseline) -> bool:
+    """Return whether each request changes or deletes a row that the other one does not, in the same table.
+
+    If a serial run refuses the second of those, a rule spans the rows, as that a team must keep one admin.
+    """
+    ours, theirs = (
+        {(each.table, each.row) for each in without_times(run.changes) if each.verb is not ChangeType.INSERT}
+        for run in baseline.alone
+    )
+    return not {table for table, _ in ours - theirs}.isdisjoint(table for table, _ in theirs - ours)
 
 
 def _admits_twice(race: RequestRun, baseline: Baseline) -> bool:
@@ -186,7 +200,8 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
     for change in sorted(harm.extra + harm.missing):
         if change.verb is ChangeType.INSERT:
             is_secondary = values.is_record(change, alone) or (values.is_detail(change) and not change.numbers)
-            is_wrong = are_accepted and values.has_computed_number(change, alone) and not is_secondary
+            is_computed = values.has_computed_number(change, alone) or _marks_second(change, race, baseline)
+            is_wrong = are_accepted and is_computed and not is_secondary
         elif (change.table, change.row) in deleted or values.is_bookkeeping(change, alone, changes, expected):
             is_wrong = False
         else:
@@ -197,6 +212,18 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
             )
         if is_wrong:
             yield change
+
+
+def _marks_second(row: Change, race: RequestRun, baseline: Baseline) -> bool:
+    """Return whether a missing row has a state that the second request gets in either order, but neither in the race.
+
+    That is how a limit shows that refuses nobody: the order beyond an allowance is "billed" instead of "free".
+    """
+
+    def has_mark(run: RequestRun) -> bool:
+        return any(values.has_computed_state(each, baseline.alone) for each in run.changes if each.table == row.table)
+
+    return values.has_computed_state(row, baseline.alone) and all(map(has_mark, baseline.serial)) and not has_mark(race)
 
 
 def _is_decision(change: Change, baseline: Baseline) -> bool:

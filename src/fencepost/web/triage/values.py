@@ -72,13 +72,19 @@ def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[
 
 def has_computed_number(row: Change, alone: Sequence[RequestRun]) -> bool:
     """Return whether a new row has a date or a number, as of an invoice, that no request stores by itself."""
+    return any(_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text) for text in _computed_cells(row, alone))
+
+
+def has_computed_state(row: Change, alone: Sequence[RequestRun]) -> bool:
+    """Return whether a new row has a flag or a status that no request stores by itself."""
+    return any(map(_STATE.fullmatch, _computed_cells(row, alone)))
+
+
+def _computed_cells(row: Change, alone: Sequence[RequestRun]) -> Iterator[str]:
     usual = [each.content for run in alone for each in run.changes if each.table == row.table and each.content]
-    numbered = {
-        path: text
-        for path, text in row.content.items()
-        if (_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text)) and not is_position(path)
-    }
-    return bool(usual) and any(all(each.get(path) != text for each in usual) for path, text in numbered.items())
+    for path, text in row.content.items():
+        if usual and not is_position(path) and all(each.get(path) != text for each in usual):
+            yield text
 
 
 def amounts_of(row: Change) -> dict[str, str]:

@@ -22,9 +22,9 @@ def speaks_against_fix(finding: Finding) -> bool:
     """Return whether a finding fails a regression test if it is new.
 
     An exception does so even as a note, such as that of a new constraint. Wrong rows after a pair do not, since they
-    may be the fault of the other endpoint.
+    may be the fault of the other endpoint. Nor does the note of a rival, which older tests cannot have listed.
     """
-    if finding.is_exception:
+    if finding.is_exception and finding.scenario is not Scenario.RIVAL:
         return finding.is_harmful or finding.rule in (Rule.NO_EVIDENCE, Rule.REPAIRED, Rule.LOG)
     return finding.is_harmful and finding.scenario is not Scenario.PAIR
 

@@ -13,6 +13,7 @@ from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.units import UnitKind
 from fencepost.web.explanation.regression_tests.layout import INDENT, assertion_lines, expression_lines
 from fencepost.web.explanation.regression_tests.probes import Probe
+from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 
 FIXTURE = "fencepost_replay"
 MAX_NAME_LENGTH = 24
@@ -53,6 +54,7 @@ _PROMISES = {
 _OCCASIONS = {
     Scenario.DOUBLE_SUBMIT: "if_sent_twice",
     Scenario.TWO_USERS: "with_two_users",
+    Scenario.RIVAL: "with_different_payloads",
     Scenario.PAIR: "during_another_request",
     Scenario.EARLY_START: "if_its_task_starts_at_once",
     Scenario.CRASH: "despite_a_crash",
@@ -109,14 +111,20 @@ class Source:
     def add_request(self, recording: RecordedUnit, scarce: str | None = None) -> str:
         """Return the name of its variable."""
         name = self._new_name("_".join(_words_for(recording.endpoint, 1)))
-        self._add_lookup(name, "request", recording, scarce)
+        self._add_lookup(name, "request", _arguments_for(recording), scarce)
         return name
 
-    def add_two_users(self, recording: RecordedUnit, scarce: str | None) -> list[str]:
-        """Return the names of their variables."""
-        names = [self._new_name("user_a"), self._new_name("user_b")]
-        self.add("# User B is a copy of the user in the test.")
-        self._add_lookup(", ".join(names), "two_users", recording, scarce)
+    def add_rivals(self, recording: RecordedUnit, rival: Rival, scarce: str | None) -> list[str]:
+        """Return the names of the variables for a request and its rival."""
+        if rival.kind is RivalKind.USER:
+            names = [self._new_name("user_a"), self._new_name("user_b")]
+            self.add("# User B is a copy of the user in the test.")
+            self._add_lookup(", ".join(names), "two_users", _arguments_for(recording), scarce)
+        else:
+            names = [self._new_name("request_a"), self._new_name("request_b")]
+            self.add("# Request B is made up from the one in the test.")
+            arguments = [*_arguments_for(recording), f"kind={rival.kind.value!r}"]
+            self._add_lookup(", ".join(names), "rivals", arguments, scarce)
         return names
 
     def add_pair(self, recordings: Sequence[RecordedUnit]) -> list[str]:
@@ -168,8 +176,7 @@ class Source:
         ]
         return "\n".join(lines) + "\n"
 
-    def _add_lookup(self, target: str, method: str, recording: RecordedUnit, scarce: str | None) -> None:
-        arguments = _arguments_for(recording)
+    def _add_lookup(self, target: str, method: str, arguments: list[str], scarce: str | None) -> None:
         if scarce:
             self.add("# What is scarce is set up so that there is enough for only one request.")
             arguments.append(f"scarce={scarce!r}")
@@ -198,6 +205,8 @@ def _arguments_for(recording: RecordedUnit) -> list[str]:
         arguments.append(f"status={recording.code}")
     if recording.ordinal > 1:
         arguments.append(f"ordinal={recording.ordinal}")
+    if recording.is_refused:
+        arguments.append("refused=True")
     return arguments
 
 

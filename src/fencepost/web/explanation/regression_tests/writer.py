@@ -161,11 +161,12 @@ def _add_requests(source: Source, participants: Participants) -> list[str]:
     """Return the variable of each part."""
     recording = participants.origin.recording
     if contention := participants.contention:
-        if contention.twin:
-            return source.add_two_users(recording, scarce_name(contention))
+        if contention.rival:
+            return source.add_rivals(recording, contention.rival, scarce_name(contention))
         return [source.add_request(recording, scarce_name(contention))] * 2
-    if participants.is_aligned:
-        return source.add_pair([part.replayer.recording for part in participants.parts])
+    recordings = [part.replayer.recording for part in participants.parts]
+    if participants.is_aligned or any(each.is_refused for each in recordings):
+        return source.add_pair(recordings)
     replayers = dict.fromkeys([participants.origin, *(part.replayer for part in participants.parts)])
     if len(replayers) > 1:
         source.add("# The race begins with the rows that the first of these requests has found.")

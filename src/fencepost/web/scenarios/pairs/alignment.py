@@ -79,8 +79,25 @@ def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool, create
     assert changed.isdisjoint(keys.translation), "no column is translated that a request changes"
     translation = with_references(theirs, keys.translation)
     rows = ours.with_added([theirs.translated(row, translation) for row in added])
-    differing = {column: values for column, values in translation.items() if list(values) != list(values.values())}
-    return Alignment(rows.as_tables(), Swap({}, differing))
+    return Alignment(rows.as_tables(), _as_swap(translation))
+
+
+def exchange(rows: RowGraph, own: TableRow, other: TableRow, changed: set[str], *, with_parents: bool) -> Swap:
+    """Align the rows of a test with themselves, so that a request for one row acts on another one of its table.
+
+    ``changed`` has each ``table.column`` that the request changes.
+    """
+    matching = _Matching(rows, rows, apart=None)
+    matching.match(own, other)
+    keys = _Keys(rows, rows, changed)
+    for guest_row, host_row in matching.hosts.items():
+        if with_parents or guest_row == own:
+            keys.translate(guest_row, host_row)
+    return _as_swap(with_references(rows, keys.translation))
+
+
+def _as_swap(translation: Translation) -> Swap:
+    return Swap({}, {column: values for column, values in translation.items() if list(values) != list(values.values())})
 
 
 def _contended_tables(rows: RowGraph, usage: Usage) -> list[str]:

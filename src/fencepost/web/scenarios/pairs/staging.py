@@ -17,9 +17,11 @@ from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.replay.messages import FILE_LOCKS
 from fencepost.web.scenarios.pairs.alignment import Alignment, align
+from fencepost.web.triage.baseline import refuses_second
 
 NO_COMMON_ROWS = "no rows were found on which both work"
 NO_CONFLICT = "they do not use the same rows"
+NO_RIVALRY = "each is also accepted after the other"
 OWN_LOCKS = "each takes a lock whose name may have an id of its own test"
 
 
@@ -42,6 +44,11 @@ def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -
     own_runs = []
     is_one_test = parts[0].replayer.recording.test == parts[1].replayer.recording.test
     for host, part in enumerate(parts):
+        recording = part.replayer.recording
+        if recording.is_refused:  # it works on no rows of its own
+            with testbed_with(copy, recording.snapshot.tables, declarations) as testbed:
+                own_runs.append(testbed.run(part))
+            continue
         with usual_testbed(copy, part, declarations) as (testbed, once):
             own_runs.append(once)
             if is_one_test:
@@ -50,7 +57,8 @@ def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -
                     yield pair
                     return
                 complaints.append(pair)
-    for host, alignment in _alignments(own_runs):
+    hosts = [host for host, part in enumerate(parts) if not part.replayer.recording.is_refused]
+    for host, alignment in _alignments(own_runs, hosts):
         guest = replace(parts[1 - host], translation=alignment.translation)
         with contextlib.ExitStack() as stack:
             try:
@@ -65,10 +73,20 @@ def staged(copy: Copy, parts: Sequence[ActorPart], declarations: Declarations) -
     raise Unstaged(next((each for each in complaints if each != NO_COMMON_ROWS), NO_COMMON_ROWS))
 
 
-def _alignments(own_runs: Sequence[RequestRun]) -> Iterator[tuple[int, Alignment]]:
+def require_rivalry(pair: StagedPair) -> None:
+    """Raise ``Unstaged`` unless one request gets the other refused. Of two edits of a title, the last one just wins."""
+    for order in ([0, 1], [1, 0]):
+        serial = pair.testbed.run(*(pair.parts[actor] for actor in order))
+        second = pair.alone[order[1]]
+        if any(refuses_second(serial, second, {table}) for table in second.data_tables):
+            return
+    raise Unstaged(NO_RIVALRY)
+
+
+def _alignments(own_runs: Sequence[RequestRun], hosts: Sequence[int]) -> Iterator[tuple[int, Alignment]]:
     tried = []
     for keeps_user_apart in (False, True):
-        for host in (0, 1):
+        for host in hosts:
             attempt = host, align(own_runs[host], own_runs[1 - host], keeps_user_apart=keeps_user_apart)
             if attempt not in tried:
                 tried.append(attempt)
@@ -78,7 +96,7 @@ def _alignments(own_runs: Sequence[RequestRun]) -> Iterator[tuple[int, Alignment
 def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> StagedPair | str:
     """Return a pair with these rows, or why there is none. The guest is more likely to fail, so it goes first."""
     for part in (parts[1 - host], parts[host]):
-        if not _works_alone(testbed, part):
+        if not _works_alone(testbed, part, parts[host] if part.replayer.recording.is_refused else part):
             return NO_COMMON_ROWS
         testbed.look_for_dates(part)
     alone = [testbed.run(part) for part in parts]
@@ -91,13 +109,13 @@ def _try(testbed: Testbed, parts: Sequence[ActorPart], host: int) -> StagedPair 
     return StagedPair(testbed, parts, alone, host)
 
 
-def _works_alone(testbed: Testbed, part: ActorPart) -> bool:
-    """Return whether a request does on these rows what it did in its test.
+def _works_alone(testbed: Testbed, part: ActorPart, example: ActorPart) -> bool:
+    """Return whether a request does on these rows what an example did in its test: itself, unless it was refused.
 
     On rows of another test, a request may take a branch that cannot be replayed. That only rules out these rows.
     """
     try:
-        return obstacle_of(testbed.run(part), part) is None
+        return obstacle_of(testbed.run(part), example) is None
     except InternalFailure:
         raise
     except (NotExamined, Inconclusive):

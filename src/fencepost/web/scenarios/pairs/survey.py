@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite
 from fencepost.schedules.footprints import Region
-from fencepost.web.data.footprints import Column, Footprint
+from fencepost.web.data.footprints import Column, Footprint, Transition
 from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.data.units import UnitKind
 from fencepost.web.execution.call_sites import without_overrides
@@ -29,7 +29,8 @@ def footprint_of(once: RequestRun) -> Footprint:
     queried = {region for each in once.statements if each.began < last_write for region in queried_by(each.effects)}
     read = {region.name for region in queried}
     inserted = frozenset(each.table for each in changes if each.verb is ChangeType.INSERT)
-    changed = frozenset((each.table, each.column) for each in changes if each.verb is ChangeType.UPDATE)
+    updates = [each for each in changes if each.verb is ChangeType.UPDATE]
+    changed = frozenset((each.table, each.column) for each in updates)
     rows = RowGraph.before(once)
     locks = _locks(once)
     effects = [effect for effect in once.results[0].effects if effect.kind is EffectKind.TASK]
@@ -40,6 +41,9 @@ def footprint_of(once: RequestRun) -> Footprint:
         deleted=frozenset(each.table for each in changes if each.verb is ChangeType.DELETE),
         referenced=frozenset(parent.table for row in Usage.of(once, rows).inserted for _, parent in rows.parents(row)),
         changed=changed,
+        transitions=frozenset(
+            Transition((each.table, each.column), each.before, each.after) for each in updates if each.table in read
+        ),
         written_back={cell: line for cell, line in _saved_columns(once) if cell not in changed and cell[0] in read},
         sought=frozenset(region for region in queried if region.name in inserted and region.where),
         lock_orders=frozenset(_lock_orders(locks)),

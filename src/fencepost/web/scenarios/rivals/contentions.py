@@ -2,47 +2,82 @@
 
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
-from typing import NamedTuple, Self
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import NamedTuple
 
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Competition
+from fencepost.web.data.units import Words
 from fencepost.web.execution.actors import ActorPart
+from fencepost.web.execution.changes import without_times
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import testbed_with
 from fencepost.web.execution.testbed import RequestRun, Testbed
+from fencepost.web.scenarios.pairs.survey import footprint_of
 from fencepost.web.scenarios.rivals.history import Growth, History
+from fencepost.web.scenarios.rivals.payloads import with_fresh_key, with_reversed_list
+from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage
 from fencepost.web.scenarios.rivals.scarcity import Scarcity, guess_scarcities
+from fencepost.web.scenarios.rivals.siblings import sibling_rivals
 from fencepost.web.scenarios.rivals.twins import Twin, make_twin
 from fencepost.web.scenarios.rivals.users import evidently_owns, is_loaded_first, presumably_owns, requesting_user
+from fencepost.web.scenarios.rivals.usual_values import UsualValues
+from fencepost.web.triage.baseline import refuses_second
 
 NO_USER = "no user or cart was recognized in the queries"
 PRESUMED_PRIVATE = "the rows that it writes refer to the test's user, so they were taken to be private, perhaps wrongly"
 NOTHING_SHARED = "neither user would read a row that the other one writes"
 
+_WHO = {
+    None: "one user",
+    RivalKind.USER: "two users",
+    RivalKind.SIBLING: "two rows",
+    RivalKind.FRESH_KEY: "two keys",
+    RivalKind.USER_WITH_FRESH_KEY: "two users and two keys",
+    RivalKind.REVERSED_LIST: "two orders of a list",
+}
+
 
 @dataclass(frozen=True, kw_only=True)
 class Contention:
-    """A way to make a request compete with itself: as a second user, for the last item, or both."""
+    """A way to make a request compete with itself: with a rival, for the last item, or both."""
 
     once: RequestRun
     """The request by itself, on the rows of its test."""
     contended: frozenset[str] = frozenset()
     """The tables in which one request reads what the other one writes."""
-    twin: Twin | None = None
+    rival: Rival | None = None
+    """The second request. Without one, the request is sent twice."""
+    guesses: Sequence[Scarcity] = ()
+    """The scarcities that are worth a try."""
     scarcity: Scarcity | History | None = None
+    usual: UsualValues = field(default_factory=UsualValues)
+    """What the two requests store without that scarcity."""
     is_guess: bool = True
     """Whether it means nothing if the requests do not work with these rows. Otherwise, that is an obstacle."""
 
     @property
+    def kind(self) -> RivalKind | None:
+        return self.rival.kind if self.rival else None
+
+    @property
+    def twin(self) -> Twin | None:
+        return self.rival if isinstance(self.rival, Twin) else None
+
+    @property
     def scenario(self) -> Scenario:
-        return Scenario.TWO_USERS if self.twin else Scenario.DOUBLE_SUBMIT
+        if self.rival is None:
+            return Scenario.DOUBLE_SUBMIT
+        return Scenario.TWO_USERS if self.kind is RivalKind.USER else Scenario.RIVAL
 
     @property
     def competition(self) -> Competition:
-        return Competition.LAST_ONE if self.scarcity else Competition.TWO_USERS
+        if self.scarcity:
+            return Competition.LAST_ONE
+        return Competition.TWO_USERS if self.kind is RivalKind.USER else Competition.RIVAL
 
     @property
     def has_lock_per_user(self) -> bool:
@@ -57,24 +92,15 @@ class Contention:
     @property
     def name(self) -> str:
         """A description, such as ``two users with product.stock set to 1``."""
-        who = "two users" if self.twin else "one user"
+        who = _WHO[self.kind]
         return f"{who} with {self.scarcity}" if self.scarcity else who
 
     @property
     def rows(self) -> RowGraph:
         rows = RowGraph.before(self.once)
-        if self.twin:
-            rows = rows.with_added(self.twin.copies)
+        if self.rival:
+            rows = self.rival.applied_to(rows)
         return self.scarcity.applied_to(rows) if self.scarcity else rows
-
-    def with_scarcity(self, scarcity: Scarcity | History) -> Self:
-        contended = frozenset(measure.table for measure in scarcity.measures)
-        return replace(self, contended=contended, scarcity=scarcity, is_guess=True)
-
-    def growth(self, serial: RequestRun) -> Growth:
-        """Return what further requests would add, given a run of these two in a row."""
-        rows = self.rows
-        return Growth.of(rows, Usage.of(self.once, rows), Usage.of(serial, rows), self.twin)
 
     def shortfall(self, alone: RequestRun, part: ActorPart) -> str | None:
         """Say how a request by itself fails to do with these rows what it does in its test, if it does.
@@ -102,9 +128,58 @@ class PreparedContention(NamedTuple):
     def serial(self) -> RequestRun:
         return self.testbed.run(*self.parts)
 
+    @property
+    def interferes(self) -> bool:
+        """Whether it makes a difference to B that A has run before it, as far as its response or its rows show."""
+        both = without_times(self.alone[0].changes + self.alone[1].changes)
+        return self.serial.outlines[1] != self.alone[1].outlines[0] or without_times(self.serial.changes) != both
 
-def plan_contentions(once: RequestRun, *, includes_blind_writes: bool = False) -> list[Contention]:
-    """Return first the contentions of two users, beginning with the plain one, and then those of a double submit.
+
+@dataclass(frozen=True)
+class Plenty:
+    """A contention without scarcity, and the runs from which further contentions are derived."""
+
+    contention: Contention
+    serial: RequestRun
+    """A, and then B."""
+    alone: Sequence[RequestRun]
+
+    def refuses_second(self, tables: Collection[str]) -> bool:
+        return refuses_second(self.serial, self.alone[1], tables)
+
+    @property
+    def guesses(self) -> list[Contention]:
+        return [self.with_scarcity(each) for each in self.contention.guesses]
+
+    def with_scarcity(self, scarcity: Scarcity | History) -> Contention:
+        contended = frozenset(measure.table for measure in scarcity.measures)
+        return replace(self.contention, contended=contended, scarcity=scarcity, usual=self._usual, is_guess=True)
+
+    @cached_property
+    def _usual(self) -> UsualValues:
+        return UsualValues.of(self.alone, self.serial)
+
+    @property
+    def growth(self) -> Growth:
+        """What further requests would add."""
+        plain = self.contention
+        rows = plain.rows
+        return Growth.of(rows, Usage.of(plain.once, rows), Usage.of(self.serial, rows), plain.rival)
+
+    def with_fresh_key(self, typed: Words) -> Contention | None:
+        """Return the contention in which B has a key of its own, if that of A stops B, and they share more than it."""
+        plain = self.contention
+        rows = RowGraph.before(plain.once)
+        usage = Usage.of(plain.once, rows)
+        is_stopped = any(self.refuses_second({row.table}) for row in usage.inserted)
+        if plain.kind not in (None, RivalKind.USER) or not is_stopped:
+            return None
+        rival = with_fresh_key(plain.rival, plain.rows, usage, self.serial, typed)
+        return _contention_with(rival, plain.once, usage, rival.contended_tables(rows, usage)) if rival else None
+
+
+def plan_contentions(once: RequestRun, typed: Words, *, includes_blind_writes: bool = False) -> list[Contention]:
+    """Return the contentions without scarcity: of two users, of a double submit, of two rows, and of a reversed list.
 
     A write without an earlier read is atomic, so it is contended only with ``includes_blind_writes``.
     """
@@ -112,14 +187,29 @@ def plan_contentions(once: RequestRun, *, includes_blind_writes: bool = False) -
     usage = Usage.of(once, rows)
     if includes_blind_writes:
         usage = replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
-    contentions = []
+    plan: list[Contention | None] = []
     for twin, is_guess in _twins(rows, usage):
-        if contended := frozenset(twin.contended_tables(rows, usage)):
-            plain = Contention(once=once, contended=contended, twin=twin, is_guess=is_guess)
-            guesses = guess_scarcities(plain.rows, usage, private=twin.originals)
-            contentions = [plain, *(plain.with_scarcity(each) for each in guesses if each.measure.table in contended)]
+        if contention := _contention_with(twin, once, usage, twin.contended_tables(rows, usage)):
+            plan.append(replace(contention, is_guess=is_guess))
             break
-    return [*contentions, *map(Contention(once=once).with_scarcity, guess_scarcities(rows, usage))]
+    plan.append(Contention(once=once, guesses=guess_scarcities(rows, usage)))
+
+    locked_in_turn = footprint_of(once).locked_in_turn & rows.tables.keys()
+    siblings = sibling_rivals(rows, usage, locked_in_turn)
+    plan += [_contention_with(each, once, usage, {row.table for row in each.originals}) for each in siblings]
+    for table in sorted(locked_in_turn):
+        if reversal := with_reversed_list(rows, usage, table, typed):
+            plan.append(Contention(once=once, rival=reversal))
+            break
+    return list(filter(None, plan))
+
+
+def _contention_with(rival: Rival, once: RequestRun, usage: Usage, contended: set[str]) -> Contention | None:
+    if not contended:
+        return None
+    guesses = guess_scarcities(rival.applied_to(RowGraph.before(once)), usage, private=rival.originals)
+    guesses = [each for each in guesses if each.measure.table in contended]
+    return Contention(once=once, contended=frozenset(contended), rival=rival, guesses=guesses)
 
 
 def why_no_second_user(once: RequestRun) -> str:
@@ -160,12 +250,13 @@ def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> 
     if contention.twin and (table := contention.twin.ambiguous_table(rows, Usage.of(contention.once, rows))):
         raise UnfitContention(f"it locks its user, who also owns the shared row of {table} in the test")
     with contended_testbed(copy, contention) as testbed:
-        twin = contention.twin
-        other = replace(part, translation=twin.translation) if twin else part
-        _require_scarcity(testbed, [part, other], contention.once, contention)  # one run refutes most guesses
-        first = _works_alone(testbed, part, contention)
-        other, second = _working_twin(testbed, part, contention, twin) if twin else (part, first)
-        _require_scarcity(testbed, [part, other], second, contention)
+        rival = contention.rival
+        other = replace(part, translation=rival.translation, amendment=rival.amendment) if rival else part
+        _require_scarcity(testbed, [part, other], [contention.once], contention)  # one run refutes most guesses
+        first = second = _works_alone(testbed, part, contention)
+        if rival:
+            other, second = _working_rival(testbed, other, contention, rival)
+        _require_scarcity(testbed, [part, other], [first, second], contention)
         yield PreparedContention(testbed, [part, other], [first, second])
 
 
@@ -182,54 +273,68 @@ def contended_testbed(copy: Copy, contention: Contention) -> Iterator[Testbed]:
         yield testbed
 
 
-def _require_scarcity(testbed: Testbed, parts: Sequence[ActorPart], usual: RequestRun, contention: Contention) -> None:
+def _require_scarcity(
+    testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], contention: Contention
+) -> None:
+    """Require that B is refused after A, or stores something else than by itself. The last of ``alone`` is like B."""
     if contention.scarcity is None:
         return
     serial = testbed.run(*parts)
-    if not any(refuses_second(serial, usual, {table}) for table in contention.contended):
+    is_refused = any(refuses_second(serial, alone[-1], {table}) for table in contention.contended)
+    if not is_refused and not contention.usual.including(alone).differ_in(serial):
         raise UnfitContention(f"no value of {contention.scarcity.name} is enough for just one")
 
 
-def _working_twin(
-    testbed: Testbed, part: ActorPart, contention: Contention, twin: Twin
+def _working_rival(
+    testbed: Testbed, part: ActorPart, contention: Contention, rival: Rival
 ) -> tuple[ActorPart, RequestRun]:
-    """Return the request of the twin, with the first translation that works, and a run of it."""
+    """Return the request of the rival, with the first translation that works, and a run of it."""
     reasons = []
-    for translation in (twin.translation, *twin.swaps):
-        as_twin = replace(part, translation=translation)
+    for translation in (rival.translation, *rival.swaps):
+        translated = replace(part, translation=translation)
         try:
-            return as_twin, _works_as_twin(testbed, as_twin, contention, twin)
+            return translated, _works_as_rival(testbed, translated, contention, rival)
         except UnfitContention as reason:
             reasons.append(reason)
     raise reasons[0]
 
 
-def _works_as_twin(testbed: Testbed, part: ActorPart, contention: Contention, twin: Twin) -> RequestRun:
-    run = _works_alone(testbed, part, contention)
-    if table := _written_as_original(run, twin):
-        raise UnfitContention(f"a copy of the test's user still writes the original user's rows in {table}")
+def _works_as_rival(testbed: Testbed, part: ActorPart, contention: Contention, rival: Rival) -> RequestRun:
+    run = testbed.run(part)
+    who = "a copy of the test's user" if contention.twin else "the made-up request"
+    if shortfall := contention.shortfall(run, part):
+        raise UnfitContention(f"{who} {shortfall}")
+    if table := _written_as_original(run, rival):
+        whose = "the original user's rows" if contention.twin else "the original row"
+        raise UnfitContention(f"{who} still writes {whose} in {table}")
+    if rival.fresh_keys and not _stores_fresh_key(run, rival):
+        raise UnfitContention("the key that stops a second request is not one that the client sends")
     return run
 
 
 def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
-    """Return a run of a request by itself, or raise ``UnfitContention`` if it does not work."""
+    """Return a run of the recorded request by itself, or raise ``UnfitContention`` if it does not work."""
     run = testbed.run(part)
-    who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
     if shortfall := contention.shortfall(run, part):
-        raise UnfitContention(f"{who} {shortfall}")
+        raise UnfitContention(f"the test's user, with the changed rows, {shortfall}")
     return run
+
+
+def _stores_fresh_key(run: RequestRun, rival: Rival) -> bool:
+    fresh = {new for values in rival.fresh_keys.values() for new in values.values()}
+    return any(not fresh.isdisjoint(row.values) for row in run.observation.added)
 
 
 def _changed_tables(run: RequestRun) -> set[str]:
     return {change.table for change in run.changes if not change.is_timestamp}
 
 
-def _written_as_original(run: RequestRun, twin: Twin) -> str | None:
-    """Return a table in which a run changes a row of the test's user, or adds one, for lack of a translation."""
+def _written_as_original(run: RequestRun, rival: Rival) -> str | None:
+    """Return a table in which a run changes one of the ``originals``, or adds a child, for lack of a translation."""
     rows = RowGraph.before(run)
     usage = Usage.of(run, rows)
-    changed = [row for row in usage.changed if row in twin.originals]
-    added = [row for row in usage.inserted if any(parent in twin.originals for _, parent in rows.parents(row))]
+    changed = [row for row in usage.changed if row in rival.originals]
+    added = [row for row in usage.inserted if any(parent in rival.originals for _, parent in rows.parents(row))]
     return min((row.table for row in changed + added), default=None)
 
 
@@ -239,14 +344,3 @@ def scarce_name(contention: Contention) -> str | None:
     The rows and the value may differ in each run of a test, so a regression test has only this name.
     """
     return contention.scarcity.name if contention.scarcity else None
-
-
-def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
-    """Return whether B is refused if it runs after A.
-
-    A refusal may look like success, as with a flash message. The request then leaves the tables alone.
-    """
-    if serial.outlines[1] != second_alone.outlines[0]:
-        return True
-    writes = [each for each in serial.statements if each.actor == 1 and each.has_changed_rows]
-    return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)

@@ -6,7 +6,7 @@ with. Two requests in a row show what each further one adds: some new rows, and 
 - All of that grows together. If only the rows grew, a counter that guards them correctly would seem to fail.
 - What only the first request adds, as with ``get_or_create``, is there once.
 - The earlier requests are like the second one, which was accepted, so no check for duplicates mistakes them for the
-  next. If that one comes from another user, so does each of them.
+  next. If that one comes from another user or has a fresh key, so does each of them.
 - They have just happened, so a limit per day or per minute counts them.
 """
 
@@ -21,8 +21,9 @@ from typing import Self
 from fencepost.base.text import listed
 from fencepost.base.values import TIMESTAMP
 from fencepost.races.observations import TableRow
+from fencepost.web.scenarios.rivals.rival import Rival
 from fencepost.web.scenarios.rivals.rows import Measure, RowGraph, Usage, has_generated_id, reachable
-from fencepost.web.scenarios.rivals.twins import Copier, Twin
+from fencepost.web.scenarios.rivals.twins import Copier
 
 MAX_COPIES = 1000
 MAX_LOADED_COPIES = 100
@@ -51,11 +52,11 @@ class Growth:
     repeated: Sequence[TableRow]
     """The rows of which each request has its own."""
     tallies: Sequence[Tally]
-    twin: Twin | None
+    rival: Rival | None
 
     @classmethod
-    def of(cls, rows: RowGraph, once: Usage, twice: Usage, twin: Twin | None) -> Self:
-        """Compare one request with two in a row, of which the second is that of the twin, if there is one."""
+    def of(cls, rows: RowGraph, once: Usage, twice: Usage, rival: Rival | None) -> Self:
+        """Compare one request with two in a row, of which the second is that of the rival, if there is one."""
         growing = Counter(row.table for row in twice.inserted) - Counter(row.table for row in once.inserted)
         repeated = []
         tallies = []
@@ -63,13 +64,13 @@ class Growth:
             if new is None:
                 continue
             earlier = _backdated(new, twice)
-            if (old is None and new.table in growing) or (twin and old in twin.originals):
+            if (old is None and new.table in growing) or (rival and old in rival.originals):
                 repeated.append(earlier)
             elif old is None:
                 tallies.append(Tally(None, earlier, _steps(rows, new, _counterpart(rows, new, twice))))
             elif steps := _steps(rows, new, twice.changed.get(old)):
                 tallies.append(Tally(old, earlier, steps))
-        return cls(repeated, tallies, twin)
+        return cls(repeated, tallies, rival)
 
     def only(self, measure: Measure) -> Self:
         """Return the growth of just one counter, or of the rows without any counter."""
@@ -110,8 +111,8 @@ class History:
     def applied_to(self, rows: RowGraph) -> RowGraph:
         growth = self.growth
         created = [tally.after for tally in growth.tallies if tally.before is None]
-        originals = _with_own_parents(rows, growth.repeated, growth.twin.originals if growth.twin else ())
-        copier = Copier(rows, created, originals, growth.twin)
+        originals = _with_own_parents(rows, growth.repeated, growth.rival.originals if growth.rival else ())
+        copier = Copier(rows, created, originals, growth.rival)
         *others, last = (copier.copy() for _ in range(min(self.requests, self.max_copies)))
         added = [row for copies in others for row in copies]
         for original, row in zip(originals, last, strict=True):
@@ -141,7 +142,7 @@ def plan_histories(rows: RowGraph, usage: Usage, growth: Growth) -> Iterator[His
     """Yield a history for all that the request reads and then raises, and one for all that it reads and lowers."""
     steps = growth.steps
     counters = {measure for measure in steps if measure.column and measure.table in usage.read_tables}
-    counted = {row.table for row in growth.repeated if _is_counted(rows, usage, row, growth.twin)}
+    counted = {row.table for row in growth.repeated if _is_counted(rows, usage, row, growth.rival)}
     rising = {*map(Measure, counted), *(measure for measure in counters if steps[measure] > 0)}
     max_copies = MAX_COPIES if counted & usage.aggregated_tables else MAX_LOADED_COPIES
     for measures in (rising, counters - rising):
@@ -149,13 +150,11 @@ def plan_histories(rows: RowGraph, usage: Usage, growth: Growth) -> Iterator[His
             yield History(growth, frozenset(measures), max_copies)
 
 
-def _is_counted(rows: RowGraph, usage: Usage, row: TableRow, twin: Twin | None) -> bool:
+def _is_counted(rows: RowGraph, usage: Usage, row: TableRow, rival: Rival | None) -> bool:
     """Return whether the request has a query that would find any number of earlier rows like this one."""
-    keys = [set(key.columns) for key in rows.tables[row.table].unique_keys if key.is_exact]
     for region in usage.reads:
-        is_single = any(key <= dict(region.where).keys() for key in keys)
-        is_own = has_generated_id(region) or (twin and twin.is_private(region))
-        if rows.is_within(row, region) and not is_single and not is_own:
+        is_own = has_generated_id(region) or (rival and rival.is_private(region))
+        if rows.is_within(row, region) and not rows.is_single(region) and not is_own:
             return row.table in usage.checked_tables
     return False
 

@@ -3,27 +3,24 @@
 Most endpoints have no limit, so the search begins with a very long history. If the request is still accepted, that one
 run is all it costs. Otherwise the history grows by powers of ten, and the last interval is bisected. That assumes that
 a refused request stays refused. If not, no false alarm follows, since a serial run has to confirm the result.
+
+If even the longest history refuses nobody, but makes the request store something else, the same search finds the point
+at which that begins.
 """
 
 import bisect
-import contextlib
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum, auto
 
-from fencepost.web.data.findings import Scenario
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
-from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.scenarios.rivals.contentions import (
     Contention,
-    PreparedContention,
+    Plenty,
     UnfitContention,
     contended_testbed,
-    plan_contentions,
-    prepared_contention,
-    scarce_name,
 )
 from fencepost.web.scenarios.rivals.history import History
 
@@ -38,6 +35,8 @@ class Answer(Enum):
 
     ACCEPTED = auto()
     REFUSED = auto()
+    MARKED = auto()
+    """It is accepted, but stores something else than with plenty."""
     FAILED = auto()
     """The database rejects the rows, or the request raises an exception."""
 
@@ -58,21 +57,31 @@ def last_accepted(answer_after: Callable[[int], Answer], max_copies: int) -> int
     return accepted + bisect.bisect_left(between, 1, key=lambda requests: answer(requests) is not Answer.ACCEPTED)
 
 
-def at_limit(copy: Copy, part: ActorPart, plain: Contention, history: History) -> Contention | None:
+def at_limit(copy: Copy, part: ActorPart, plenty: Plenty, history: History) -> Contention | None:
     """Return the contention in which a history leaves room for one request, or None if there is no limit.
 
     Raise ``UnfitContention`` if that cannot be told.
     """
 
     def answer(variant: History) -> Answer:
-        return _answer(copy, part, plain.with_scarcity(variant))
+        return _answer(copy, part, plenty.with_scarcity(variant))
 
-    requests = last_accepted(lambda each: answer(replace(history, requests=each)), history.max_copies)
-    if requests is None:
-        return None
-    if requests == 0:  # after one real request, it is accepted
-        raise UnfitContention(NO_HISTORY)
-    return plain.with_scarcity(_narrowed(replace(history, requests=requests), answer))
+    answer_after = functools.cache(lambda requests: answer(replace(history, requests=requests)))
+
+    def search(marked_as: Answer) -> History | None:
+        def read(given: Answer) -> Answer:
+            return marked_as if given is Answer.MARKED else given
+
+        requests = last_accepted(lambda each: read(answer_after(each)), history.max_copies)
+        if requests is None:
+            return None
+        if requests == 0:  # after one real request, it is accepted
+            raise UnfitContention(NO_HISTORY)
+        return _narrowed(replace(history, requests=requests), lambda each: read(answer(each)))
+
+    # A refusal goes first. The last request that is accepted may also store something else, such as "sold out".
+    found = search(marked_as=Answer.ACCEPTED) or search(marked_as=Answer.REFUSED)
+    return plenty.with_scarcity(found) if found else None
 
 
 def _narrowed(history: History, answer: Callable[[History], Answer]) -> History:
@@ -92,46 +101,9 @@ def _answer(copy: Copy, part: ActorPart, contention: Contention) -> Answer:
             run = testbed.run(part)
             if run.results[0].has_failed:
                 return Answer.FAILED
-            return Answer.REFUSED if contention.shortfall(run, part) else Answer.ACCEPTED
+            if contention.shortfall(run, part):
+                return Answer.REFUSED
+            return Answer.MARKED if contention.usual.differ_in(run) else Answer.ACCEPTED
     except UnfitContention:
         return Answer.FAILED
     raise UnfitContention(NO_HISTORY)  # the replay has given up, which takes too long to try again
-
-
-@contextlib.contextmanager
-def contention_again(
-    copy: Copy, part: ActorPart, once: RequestRun, scenario: Scenario, scarce: str | None
-) -> Iterator[PreparedContention]:
-    """Set up the contention of a finding for its regression test, perhaps after a fix.
-
-    Raise ``NotExamined`` if there is no such contention.
-    """
-    reason = "nothing that it writes is shared" if scarce is None else f"no value of {scarce} is enough for just one"
-    for contention in _candidates(copy, part, once, scenario, scarce):
-        with contextlib.ExitStack() as stack:
-            try:
-                prepared = stack.enter_context(prepared_contention(copy, part, contention))
-            except UnfitContention as unfit:
-                reason = str(unfit)
-                continue
-            yield prepared
-            return
-    raise UnfitContention(f"cannot be made to compete, because {reason}")
-
-
-def _candidates(
-    copy: Copy, part: ActorPart, once: RequestRun, scenario: Scenario, scarce: str | None
-) -> Iterator[Contention]:
-    # A fix may have replaced the read with a conditional write, for which the examiner would plan no contention.
-    plan = [*plan_contentions(once), *plan_contentions(once, includes_blind_writes=True), Contention(once=once)]
-    plan = [contention for contention in plan if contention.scenario is scenario]
-    yield from (contention for contention in plan if scarce_name(contention) == scarce)
-    for plain in plan:
-        if scarce is None or plain.scarcity is not None:
-            continue
-        with contextlib.suppress(UnfitContention):
-            with prepared_contention(copy, part, plain) as prepared:
-                growth = plain.growth(prepared.serial)
-            measures = frozenset(measure for measure in growth.steps if str(measure) == scarce)
-            if measures and (contention := at_limit(copy, part, plain, History(growth, measures))):
-                yield contention

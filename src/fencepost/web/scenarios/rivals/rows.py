@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import cached_property
@@ -55,6 +55,11 @@ class RowGraph:
             contents[row.table].append(row.values)
         return RowGraph(self.tables, contents)
 
+    def without(self, removed: Collection[TableRow]) -> "RowGraph":
+        tables = {row.table for row in removed}
+        kept = {name: [row.values for row in self.of(name) if row not in removed] for name in tables}
+        return RowGraph(self.tables, self._contents | kept)
+
     def with_replaced(self, old: TableRow, new: TableRow) -> "RowGraph":
         rows = [new.values if values == old.values else values for values in self._contents[old.table]]
         return RowGraph(self.tables, self._contents | {old.table: rows})
@@ -77,6 +82,10 @@ class RowGraph:
 
     def cells(self, row: TableRow) -> Cells:
         return dict(zip(self.tables[row.table].stored_columns, row.values, strict=True))
+
+    def changed_cells(self, old: TableRow, new: TableRow) -> Cells:
+        before = self.cells(old)
+        return {column: value for column, value in self.cells(new).items() if value != before[column]}
 
     def edited(self, row: TableRow, cells: Mapping[str, str]) -> TableRow:
         return TableRow(row.table, tuple({**self.cells(row), **cells}.values()))
@@ -106,6 +115,11 @@ class RowGraph:
 
     def is_one_to_one(self, table: str, key: ForeignKey) -> bool:
         return any(unique.columns == key.columns for unique in self.tables[table].unique_keys)
+
+    def is_single(self, region: Region) -> bool:
+        """Return whether a region names a unique key, and so has at most one row."""
+        named = dict(region.where).keys()
+        return any(key.is_exact and set(key.columns) <= named for key in self.tables[region.name].unique_keys)
 
     def references(self, table: str) -> set[str]:
         """Return the columns that are part of a foreign key."""

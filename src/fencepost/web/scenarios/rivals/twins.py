@@ -12,12 +12,11 @@ from fencepost.schedules.footprints import Region
 from fencepost.storage.database import GENERATED_IDS
 from fencepost.storage.sql.catalog import Comparison, UniqueKey
 from fencepost.web.data.translation import Swap, Translation
+from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.scenarios.rivals.rows import (
     RowGraph,
     Usage,
-    has_generated_id,
     is_generated_id,
-    is_spelled,
     reachable,
     spellings_of,
 )
@@ -30,27 +29,11 @@ _ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], str
 _ColumnsByValue = Mapping[str, set[str]]
 
 
-@dataclass(frozen=True)
-class Twin:
-    """A second user: a copy of the test's user and of that user's rows."""
+@dataclass(frozen=True, kw_only=True)
+class Twin(Rival):
+    """A second user: a copy of the test's user and of that user's rows, which are the ``originals``."""
 
     user: TableRow
-    originals: frozenset[TableRow]
-    """The rows of the test's user. All others are shared."""
-    copies: Sequence[TableRow]
-    translation: Translation
-    swaps: Sequence[Swap] = ()
-    """The translations to try next, in this order, if the application refuses the twin."""
-
-    def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
-        """Return the tables in which one of the two users would read what the other one writes."""
-        changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
-        shared_reads = [region for region in usage.reads if not self.is_private(region)]
-        seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
-        for old, new in usage.changed.items():
-            if new and any(self._enters(rows, old, new, region) for region in shared_reads):
-                seen.add(new.table)
-        return changed | seen
 
     def shares_only_new_key(self, rows: RowGraph, usage: Usage) -> bool:
         """Return whether the two users meet only where they look for the key of a new row, which both have sent.
@@ -84,22 +67,6 @@ class Twin:
         locks = [region for effects in usage.statements if not effects.writes for region in effects.locks]
         return any(region.where and rows.is_within(row, region) for region in locks for row in self.originals)
 
-    def _enters(self, rows: RowGraph, old: TableRow, new: TableRow, region: Region) -> bool:
-        """Return whether an update may add a row to the result of a query, as when a user gets the id of a team.
-
-        A region lacks the condition of a join, so any new reference to a shared row may do that.
-        """
-        references = set(rows.parents(new)) - set(rows.parents(old))
-        joins = any(parent not in self.originals for _, parent in references)
-        return rows.is_within(new, region) and (joins or not rows.is_within(old, region))
-
-    def is_private(self, region: Region) -> bool:
-        for column, text in region.where:
-            originals = self.translation.get(f"{region.name}.{column}", {})
-            if any(is_spelled(original, text) for original in originals):
-                return True
-        return has_generated_id(region)
-
 
 def _names_new_key(rows: RowGraph, region: Region) -> bool:
     """Return whether a region names no parent, but a text or a UUID that is in no row yet."""
@@ -124,19 +91,38 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
     kept = set(_kept_references(rows, usage, user, follows))
     translation = {column: values for column, values in complete.items() if column not in kept}
     swaps = [Swap(translation, swapped) for swapped in _plan_swaps(rows, usage, originals, keys.translation)]
-    return Twin(user, frozenset(originals), copies, translation, swaps)
+    return Twin(
+        kind=RivalKind.USER,
+        description="user B is a copy of the test's user",
+        user=user,
+        originals=frozenset(originals),
+        copies=copies,
+        translation=translation,
+        swaps=swaps,
+    )
+
+
+def unused_value(rows: RowGraph, row: TableRow, column: str) -> str:
+    """Return a value for a column of a new row that is like its own, and that no row has."""
+    keys = _Keys(rows.with_added([row]))
+    keys.renew(row, column)
+    (value,) = keys.translation[f"{row.table}.{column}"].values()
+    return value
 
 
 class Copier:
     """A source of any number of copies of the rows that a request has written, each with new keys."""
 
-    def __init__(self, rows: RowGraph, kept: Sequence[TableRow], copied: Sequence[TableRow], twin: Twin | None) -> None:
-        """Prepare the copies, which may refer to the ``kept`` new rows. With a twin, each is of yet another user."""
+    def __init__(
+        self, rows: RowGraph, kept: Sequence[TableRow], copied: Sequence[TableRow], rival: Rival | None
+    ) -> None:
+        """Prepare the copies, which may refer to the ``kept`` new rows. With a rival, each is of yet another one."""
         self._rows = rows
         self._copied = copied
-        self._keys = _Keys(rows.with_added(kept))
+        self._fresh_keys = rival.fresh_keys if rival else {}
+        self._keys = _Keys(rows.with_added(kept), reserved=self._fresh_keys)
         # A row may have the name or the address of its user without a foreign key.
-        personal = twin.translation.values() if twin else ()
+        personal = rival.translation.values() if rival else ()
         self._names = {value for values in personal for value in values if not value.isdecimal()}
         for row in kept:
             self._renew_where(row, is_generated_id)  # the next request will generate the same ids
@@ -148,6 +134,9 @@ class Copier:
         self._keys.translation = {column: dict(values) for column, values in self._kept.items()}
         for row in self._copied:
             self._renew_where(row, lambda value: is_generated_id(value) or value in self._names)
+            for column in self._rows.cells(row):
+                if f"{row.table}.{column}" in self._fresh_keys:
+                    self._keys.renew(row, column)
             self._keys.make_unique(row, self._copied)
         self.translation = with_references(self._rows, self._keys.translation)
         return [self._rows.translated(row, self.translation) for row in self._copied]
@@ -240,8 +229,10 @@ def _identifying_columns(rows: RowGraph, usage: Usage, row: TableRow, user: Tabl
 class _Keys:
     """The new values. Within a column, equal values stay equal."""
 
-    def __init__(self, rows: RowGraph) -> None:
+    def __init__(self, rows: RowGraph, reserved: Translation | None = None) -> None:
+        """The old and the new values of ``reserved`` are in no row yet, but must stay free."""
         self._rows = rows
+        self._reserved = reserved or {}
         self._taken: dict[str, set[str]] = {}
         self._numbers: dict[tuple[str, str], Iterator[str]] = {}
         self._texts: dict[tuple[str, str, str], Iterator[str]] = {}
@@ -254,6 +245,7 @@ class _Keys:
             return
         if name not in self._taken:
             self._taken[name] = {str(self._rows.cells(each)[column]).lower() for each in self._rows.of(row.table)}
+            self._taken[name].update(text.lower() for pair in self._reserved.get(name, {}).items() for text in pair)
         taken = self._taken[name]
         fresh = next(each for each in self._candidates(row.table, column, value) if each.lower() not in taken)
         taken.add(fresh.lower())

@@ -12,14 +12,15 @@ from fencepost.web.execution.database.copies import Copy
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import (
     Contention,
+    Plenty,
     PreparedContention,
     UnfitContention,
     plan_contentions,
-    refuses_second,
     why_no_second_user,
 )
 from fencepost.web.scenarios.rivals.history import plan_histories
 from fencepost.web.scenarios.rivals.limits import at_limit
+from fencepost.web.scenarios.rivals.rival import RivalKind
 from fencepost.web.scenarios.rivals.rows import Measure, Usage
 from fencepost.web.scenarios.rivals.scarcity import Scarcity
 from fencepost.web.triage.baseline import Baseline, write_differently
@@ -27,6 +28,7 @@ from fencepost.web.triage.harm import Harm
 
 ALREADY_REFUSED = "a second request is refused even without a lower stock or limit"
 ALREADY_FOUND = "another race on the same rows already has a finding"
+INDEPENDENT = "the made-up request does the same whether or not the recorded one has run before it"
 SAME_FOR_ALL = "the request writes the same for each user, so it was raced only as a double submit"
 
 
@@ -40,24 +42,26 @@ class Worklist:
         self.dismissals: Counter[Rule] = Counter()
         once = baseline.alone[0]
         self._part = baseline.parts[0]
-        self._double_submit = Contention(once=once)
-        self._plan = plan_contentions(once)
+        self._typed = baseline.recording.typed_words
+        self._plan = plan_contentions(once, self._typed)
         self._raced: set[Competition] = set()
+        self._raced_kinds: set[RivalKind | None] = set()
         self._reasons: dict[Competition, str] = {}
         """Why each competition was left out, unless it was raced after all. One that does not apply has none."""
         if not any(contention.twin for contention in self._plan):
             self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
-        self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
-        """The runs "A, then B" and "B by itself", for each scenario that works without scarcity."""
+        double_submit = next(contention for contention in self._plan if contention.rival is None)
+        self._plenty: dict[RivalKind | None, Plenty] = {None: Plenty(double_submit, baseline.serial[0], baseline.alone)}
+        """The first rival of each kind that works without scarcity."""
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._harms = [race.harm for race in races]
         self._lets_both_pass = any(race.harm.is_damage and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[Measure] = set()
         """The columns and the counts of rows about which another race would tell nothing new."""
-        self._decided: set[tuple[Scenario, Measure]] = set()
+        self._decided: set[tuple[RivalKind | None, Measure]] = set()
         """The limits that a history would only reach once more."""
-        self._settle(Scenario.DOUBLE_SUBMIT, races)
+        self._settle(None, races)
 
     @property
     def skips(self) -> set[Skip]:
@@ -71,24 +75,35 @@ class Worklist:
 
         The search for a limit loads other rows into the copy.
         """
-        yield from filter(self._is_open, self._plan)
-        for plain in [*self._plan, self._double_submit]:
-            if plain.scarcity is None and plain.scenario in self._plain:
-                yield from self._at_limits(copy, plain)
+        for plain in self._plan:
+            yield from self._with_guesses(plain)
+        for plenty in list(self._plenty.values()):
+            if fresh := plenty.with_fresh_key(self._typed):
+                yield from self._with_guesses(fresh)
+        # Two users show better who gets hurt, and their finding makes the same limit needless for the others.
+        for plenty in sorted(self._plenty.values(), key=lambda each: each.contention.twin is None):
+            yield from self._at_limits(copy, plenty)
 
-    def _at_limits(self, copy: Copy, plain: Contention) -> Iterator[Contention]:
+    def _with_guesses(self, plain: Contention) -> Iterator[Contention]:
+        if plain.rival and self._is_open(plain):
+            yield plain
+        plenty = self._plenty.get(plain.kind)
+        if plenty and plenty.contention is plain:  # what does not work with plenty in stock cannot work with less
+            yield from filter(self._is_open, plenty.guesses)
+
+    def _at_limits(self, copy: Copy, plenty: Plenty) -> Iterator[Contention]:
+        plain = plenty.contention
         rows = plain.rows
         usage = Usage.of(plain.once, rows)
-        serial, alone = self._plain[plain.scenario]
         counted = usage.aggregated_tables & {row.table for row in usage.inserted}
-        if counted and refuses_second(serial, alone, counted):  # as for its name, which may hide a limit
+        if counted and plenty.refuses_second(counted):  # as for its name, which may hide a limit
             self._reasons.setdefault(Competition.LAST_ONE, ALREADY_REFUSED)
-        for history in plan_histories(rows, usage, plain.growth(serial)):
-            planned = plain.with_scarcity(history)
-            if any((plain.scenario, each) in self._decided for each in history.measures) or not self._is_open(planned):
+        for history in plan_histories(rows, usage, plenty.growth):
+            planned = plenty.with_scarcity(history)
+            if any((plain.kind, each) in self._decided for each in history.measures) or not self._is_open(planned):
                 continue
             try:
-                contention = at_limit(copy, self._part, plain, history)
+                contention = at_limit(copy, self._part, plenty, history)
             except UnfitContention as reason:
                 self.skip(planned, str(reason))
                 continue
@@ -98,15 +113,13 @@ class Worklist:
     def _is_open(self, contention: Contention) -> bool:
         """Return whether a contention may show something new. If not, take note of the reason."""
         scarcity = contention.scarcity
+        if scarcity is None and contention.scenario is Scenario.RIVAL:
+            return contention.kind not in self._raced_kinds  # its race is of another sort than the earlier ones
         is_settled = scarcity.measures <= self._settled if scarcity else contention.contended <= self._damaged_tables
         if is_settled:
             self.skip(contention, ALREADY_FOUND)
             return False
-        if scarcity is None:
-            return True
-        if contention.scenario not in self._plain:  # two users do not work even with plenty in stock
-            return False
-        if refuses_second(*self._plain[contention.scenario], contention.contended):
+        if scarcity and self._plenty[contention.kind].refuses_second(contention.contended):
             self.skip(contention, ALREADY_REFUSED)
             return False
         return True
@@ -120,44 +133,52 @@ class Worklist:
         if contention.twin and not write_differently(prepared.alone) and not contention.has_lock_per_user:
             self.skip(contention, SAME_FOR_ALL)
             return False
-        if contention.scarcity is not None:
+        if contention.scarcity is not None or contention.kind is RivalKind.REVERSED_LIST:
             return True
-        self._plain[contention.scenario] = (prepared.serial, prepared.alone[1])
-        is_refused = refuses_second(prepared.serial, prepared.alone[1], contention.contended)
-        if is_refused and self._lets_both_pass:  # a double submit has got past the same check
-            self.skip(contention, ALREADY_FOUND)
+        plenty = Plenty(contention, prepared.serial, prepared.alone)
+        self._plenty.setdefault(contention.kind, plenty)
+        if contention.scenario is Scenario.RIVAL:
+            if not prepared.interferes:
+                self.skip(contention, INDEPENDENT)
+            return prepared.interferes
+        if plenty.refuses_second(contention.contended) and self._lets_both_pass:
+            self.skip(contention, ALREADY_FOUND)  # a double submit has got past the same check
             return False
         return True
 
     def record(self, contention: Contention, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contention, and return those that no earlier one has shown."""
         self._raced.add(contention.competition)
+        if contention.scenario is Scenario.RIVAL:  # also with a scarcity
+            self._raced.add(Competition.RIVAL)
+        self._raced_kinds.add(contention.kind)
         if contention.shares_only_new_key:
             races = [replace(race, harm=replace(race.harm, rule=Rule.SHARED_KEY)) for race in races]
         new = [race for race in races if not self._is_known(contention, race.harm)]
         self.dismissals += Counter({Rule.SAME_CAUSE: len(races) - len(new)})
         self._harms += [race.harm for race in new]
         if contention.scarcity is None:
-            self._settle(contention.scenario, races)
+            self._settle(contention.kind, races)
         elif any(race.harm.is_damage for race in new):
             self._settled |= contention.scarcity.measures
-            self._decided.update(itertools.product(Scenario, contention.scarcity.measures))
+            self._decided.update(itertools.product([None, *RivalKind], contention.scarcity.measures))
         elif isinstance(contention.scarcity, Scarcity) and contention.scarcity.is_remainder:
-            self._decided.add((contention.scenario, contention.scarcity.measure))
+            self._decided.add((contention.kind, contention.scarcity.measure))
         return new
 
     def _is_known(self, contention: Contention, harm: Harm) -> bool:
         exceeds_limit = contention.scarcity is not None and harm.subject in contention.contended and harm.is_damage
         return not exceeds_limit and any(earlier.covers(harm) for earlier in self._harms)
 
-    def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
+    def _settle(self, kind: RivalKind | None, races: Sequence[HarmfulRace]) -> None:
         """Mark what these races have damaged as needing no further race.
 
         If only one request should have written a table, the cause lies in the check that stops the other one.
         """
+        plenty = self._plenty.get(kind, self._plenty[None])  # a reversed list does what a double submit does
         for race in races:
             if race.harm.is_damage:
                 wrong = {Measure(change.table, change.column) for change in race.harm.extra + race.harm.missing}
                 for measure in wrong or {Measure(race.harm.subject)}:
-                    if not refuses_second(*self._plain[scenario], {measure.table}):
+                    if not plenty.refuses_second({measure.table}):
                         self._settled.add(measure)

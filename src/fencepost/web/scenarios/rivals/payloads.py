@@ -1,0 +1,79 @@
+"""Makes up a rival that sends another payload: a fresh key, or a list in the opposite order."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+from fencepost.base.text import listed
+from fencepost.races.observations import TableRow
+from fencepost.storage.sql.catalog import Comparison
+from fencepost.web.data.units import Words, words_in
+from fencepost.web.execution.testbed import RequestRun, queried_by
+from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
+from fencepost.web.scenarios.rivals.rows import RowGraph, Usage, is_generated_id
+from fencepost.web.scenarios.rivals.twins import unused_value
+
+_KEY_TYPES = (Comparison.TEXT, Comparison.UUID, Comparison.INTEGER)
+
+
+def with_fresh_key(twin: Rival | None, rows: RowGraph, usage: Usage, serial: RequestRun, typed: Words) -> Rival | None:
+    """Return a rival that gets past the key which has stopped the second request of a serial run, if there is one.
+
+    An idempotency key or the id of a form stops a double submit, and so hides each race that lies behind that check.
+    """
+    fresh_keys: dict[str, dict[str, str]] = {}
+    renewed: dict[str, str] = {}  # one key may be stored in several tables
+    for row in usage.inserted:
+        for key in _keys_of(rows, row, serial):
+            if column := _likeliest_column(rows, row, key, typed):
+                old = str(rows.cells(row)[column])
+                new = renewed.setdefault(old, unused_value(rows, row, column))
+                fresh_keys.setdefault(f"{row.table}.{column}", {})[old] = new
+    if not fresh_keys:
+        return None
+    difference = f"with a new value for {listed(sorted(fresh_keys))}"
+    if twin is None:
+        description = f"B is the test's request, {difference}"
+        return Rival(kind=RivalKind.FRESH_KEY, description=description, fresh_keys=fresh_keys)
+    description = f"{twin.description}, {difference}"
+    return replace(twin, kind=RivalKind.USER_WITH_FRESH_KEY, description=description, fresh_keys=fresh_keys)
+
+
+def _keys_of(rows: RowGraph, row: TableRow, serial: RequestRun) -> Iterator[Collection[str]]:
+    """Yield the unique keys of a new row, and the columns by which the second request has last looked it up."""
+    yield from (key.columns for key in rows.tables[row.table].unique_keys)
+    regions = [region for each in serial.statements if each.actor == 1 for region in queried_by(each.effects)]
+    lookups = [dict(region.where).keys() for region in regions if rows.is_within(row, region)]
+    yield from [columns for columns in lookups if columns - rows.references(row.table)][-1:]
+
+
+def _likeliest_column(rows: RowGraph, row: TableRow, key: Collection[str], typed: Words) -> str | None:
+    """Return the column of a key that its client most likely chooses: of ``("stripe", "evt_1")``, the second.
+
+    The value need not be typed, since it may come in the path or in a header.
+    """
+    cells = rows.cells(row)
+    values = {
+        column.name: value
+        for column in rows.tables[row.table].columns
+        if column.name in key and column.name not in rows.references(row.table) and column.comparison in _KEY_TYPES
+        if (value := cells.get(column.name)) and not is_generated_id(value)
+    }
+
+    def likelihood(column: str) -> tuple[bool, bool, int]:
+        value = values[column]
+        return any(map(str.isdecimal, value)), words_in(value) <= typed, len(value)
+
+    return max(values, key=likelihood, default=None)
+
+
+def with_reversed_list(rows: RowGraph, usage: Usage, table: str, typed: Words) -> Rival | None:
+    """Return a rival that may lock rows of a table in the opposite order, if the payload names two that it locks."""
+    regions = {region for each in usage.statements for region in each.locks | each.updates if region.name == table}
+    locked = {row for region in regions if region.where for row in rows.within(region)}
+    columns = [key.columns[-1] for key in rows.tables[table].unique_keys if key.columns]
+    columns += sorted(rows.references(table))  # the stock of a product is named by that product
+    for column in columns:
+        values = {rows.cells(row).get(column) for row in locked}
+        if sum(words_in(value) <= typed for value in values if value) > 1:
+            return Rival(kind=RivalKind.REVERSED_LIST, description="B is the test's request, with its list reversed")
+    return None

@@ -1,0 +1,40 @@
+"""Finds the requests to one endpoint, from any two tests, of which each may rule out the other.
+
+One ``PATCH`` ships an order, and another cancels it. Their footprints are equal, so only the values tell them apart.
+"""
+
+from fencepost.web.data.footprints import Column, Footprint, Transition
+from fencepost.web.data.recordings import RecordedUnit, Value
+from fencepost.web.execution.changes import NULL, TIME
+
+_AS_IN_SQLITE = {"t": "1", "f": "0"}
+
+
+def contested_column(accepted: Footprint, other: RecordedUnit, theirs: Footprint) -> Column | None:
+    """Return a column for which an accepted request and another one may vie.
+
+    Either both take it from one value to two different ones. Or the other one was refused, on rows that have the value
+    which the accepted one leaves.
+    """
+    for ours in sorted(accepted.transitions):
+        alternatives = {each.after for each in theirs.transitions if each._replace(after=ours.after) == ours}
+        if alternatives - {ours.after} or (other.is_refused and _has_found(other, ours)):
+            return ours.column
+    return None
+
+
+def _has_found(recording: RecordedUnit, transition: Transition) -> bool:
+    """Return whether a request has queried a table in which some row is as after a transition."""
+    name, column = transition.column
+    table = recording.snapshot.tables.get(name)
+    if table is None or column not in table.columns or not recording.used_among([name]):
+        return False
+    index = table.columns.index(column)
+    return any(_is_result_of(transition, row[index]) for row in table.rows)
+
+
+def _is_result_of(transition: Transition, value: Value) -> bool:
+    if transition.after == TIME:
+        return transition.before == NULL and value is not None
+    text = NULL if value is None else str(value)
+    return text in (transition.after, _AS_IN_SQLITE.get(transition.after))

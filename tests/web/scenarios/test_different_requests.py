@@ -1,0 +1,100 @@
+"""A request races a different request to its own endpoint: one that a test has sent, or one that is made up."""
+
+import pytest
+
+MADE_UP = ("test_made_up.py", "--fencepost-pairs=0")
+LOCK_CLUB = "    Club.objects.select_for_update().get(pk=1)\n"
+
+
+def errors(outcome):
+    """Return the symptom and the contention of the errors, by the first segment of their route."""
+    found = {}
+    for finding in outcome.report["findings"]:
+        if finding["harmful"]:
+            view = finding["endpoints"][0].split("/")[1]
+            found.setdefault(view, set()).add((finding["symptom"], finding["contest"] or finding["scenario"]))
+    return found
+
+
+@pytest.mark.integration
+def test_a_made_up_rival_shows_what_a_double_submit_cannot(project):
+    outcome = project("django_rivals").run(*MADE_UP, "-v")
+    assert errors(outcome) == {
+        "demote": {("accepted-twice", "two rows")},
+        "expel": {("accepted-twice", "two rows")},
+        "issue": {("lost-update", "two rows")},
+        "approve": {("accepted-twice", "two rows with club_club.places set to 1")},
+        "enter": {("accepted-twice", "two keys with club_club.places set to 1")},
+        "enter_or_pay": {("not-serializable", "one user with club_entry as after 6 earlier requests")},
+        "enter_or_wait": {("not-serializable", "one user with club_club.places set to 1")},
+        "lend": {("server-error", "two orders of a list")},
+    }
+    for made_up in [
+        "for another row of club_member; the other rows like these two were removed",
+        "for a copy of its row of club_invoice",
+        "with a new value for club_entry.key",
+        "with its list reversed",
+    ]:
+        assert f"note: B is the test's request, {made_up}\n" in outcome.summary
+    assert outcome.report["skipped"]["rival"] == {
+        "the key that stops a second request is not one that the client sends": ["POST /right_enter_once/<int:pk>"]
+    }
+
+
+@pytest.mark.integration
+def test_each_adapter_changes_a_key_and_reverses_a_list(project):
+    outcome = project("sqlalchemy_rivals").run()
+    of_rivals = [each for each in outcome.report["findings"] if each["harmful"] and each["scenario"] == "rival"]
+    assert {(each["endpoints"][0], each["contest"]) for each in of_rivals} == {
+        ("PUT /flask/deliveries/<reference>", "two keys"),
+        ("POST /fastapi/deliveries", "two keys"),
+        ("POST /flask/fill", "two orders of a list"),
+        ("POST /fastapi/fill", "two orders of a list"),
+        ("function depot.empty", "two orders of a list"),
+    }
+
+
+@pytest.mark.integration
+def test_two_accepted_requests_race_if_one_gets_the_other_refused(project):
+    selection = ["test_recorded.py::test_ship", "test_recorded.py::test_cancel"]
+    outcome = project("django_rivals").run(*selection, "--fencepost-pairs=1")
+    assert errors(outcome) == {"set_status": {("accepted-twice", "pair")}}
+    pairs = outcome.report["pairs"]
+    assert ["POST /right_set_status/<int:pk>"] in pairs["raced"]
+    assert [each["endpoints"] for each in pairs["not_staged"]] == [["POST /right_set_remark/<int:pk>"]]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "tests",
+    [
+        ["test_it_is_too_late_to_cancel_after_shipping"],
+        ["test_it_is_too_late_to_cancel", "test_ship[set_status]"],
+    ],
+    ids=["one test", "two tests"],
+)
+def test_a_request_that_its_test_saw_refused_is_a_rival(project, tests):
+    club = project("django_rivals")
+    outcome = club.run(*(f"test_recorded.py::{name}" for name in tests))
+    assert errors(outcome) == {"set_status": {("accepted-twice", "pair")}}
+
+    club.keep_regression_tests(outcome)
+    failures, passes = club.run_regression_tests()
+    assert (len(failures), passes) == (1, 0)
+    club.edit([("club/views.py", "Order.objects.get(", "Order.objects.select_for_update().get(")])
+    assert club.run_regression_tests() == ([], 1)
+
+
+@pytest.mark.slow
+def test_the_regression_test_of_each_made_up_rival_goes_from_red_to_green(project):
+    club = project("django_rivals")
+    club.keep_regression_tests(club.run(*MADE_UP, "-k", "not right and not expel and not pay"))
+    failures, passes = club.run_regression_tests()
+    assert (len(failures), passes) == (6, 0)
+
+    headers = [f"def {view}(request, pk):\n" for view in ("demote", "issue", "approve", "enter", "enter_or_wait")]
+    club.edit([("club/views.py", header, header + LOCK_CLUB) for header in headers])
+    club.edit(
+        [("club/views.py", 'in json.loads(request.body)["rackets"]', 'in sorted(json.loads(request.body)["rackets"])')]
+    )
+    assert club.run_regression_tests() == ([], 6)
