@@ -9,6 +9,8 @@ from fencepost.program.call_sites import CallSite
 from fencepost.web.data.edits import edited_files
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.explanation.fixes.functions import Function
+from fencepost.web.recording.edits.impact import Impact
+from fencepost.web.recording.edits.marks import MarkingLoader
 from fencepost.web.replay.edits import apply_edits
 
 pytestmark = pytest.mark.unit
@@ -25,13 +27,13 @@ view = make(2.5)
 
 @pytest.fixture
 def path(tmp_path, monkeypatch):
-    monkeypatch.setattr(SourceFileLoader, "get_code", SourceFileLoader.get_code)  # undoes the patch
+    monkeypatch.setattr(SourceFileLoader, "exec_module", SourceFileLoader.exec_module)  # undoes the patch
     (tmp_path / "views.py").write_bytes(SOURCE.encode())
     return tmp_path / "views.py"
 
 
-def load(path):
-    spec = importlib.util.spec_from_file_location("views", path)
+def load(path, loader=None):
+    spec = importlib.util.spec_from_file_location("views", path, loader=loader)
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
@@ -49,6 +51,16 @@ def test_old_and_new_functions_are_edited_and_keep_their_lines(path):
     apply_edits([rounding(path)])
     assert module.view() == module.make(2.5)() == load(path).view() == ("é", 2, 4)
     assert path.read_bytes() == SOURCE.encode()
+
+
+def test_functions_that_fencepost_changed_has_marked_are_edited_too(path):
+    impact = Impact(code={"views.py": {"make"}})
+    calls = []
+    loader = MarkingLoader(SourceFileLoader("views", str(path)), "views.py", impact, calls.append)
+    module = load(path, loader)
+    assert calls == ["views.py::make"]
+    apply_edits([rounding(path)])
+    assert module.view() == load(path, loader).view() == ("é", 2, 4)
 
 
 def test_a_function_that_differs_from_its_file_is_refused(path):

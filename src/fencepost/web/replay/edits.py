@@ -5,7 +5,7 @@ new code in place, since routers, decorators and queues hold references to it.
 
 Invariants
 ----------
-- A function gets new code only if its file compiles to exactly the code that it has.
+- A function gets new code only if its loader compiles its file to exactly the code that it has.
 - The new code has the former line numbers, so that its stacks still match the files.
 """
 
@@ -13,7 +13,7 @@ import ast
 import gc
 from collections.abc import Iterable, Iterator
 from importlib.machinery import SourceFileLoader
-from types import CodeType, FunctionType
+from types import CodeType, FunctionType, ModuleType
 
 from fencepost.program.attributes import patch_permanently
 from fencepost.web.data.edits import Edit, EditedFile, edited_files
@@ -23,13 +23,16 @@ from fencepost.web.data.obstacles import NotExamined
 def apply_edits(edits: Iterable[Edit]) -> None:
     """Edit the modules that are loaded, and those that a replay will import."""
     modules = {file.path: _edit_functions(file) for file in edited_files(edits)}
-    get_code = SourceFileLoader.get_code
+    exec_module = SourceFileLoader.exec_module
 
-    def get_edited_code(loader: SourceFileLoader, name: str) -> CodeType | None:
-        return modules.get(loader.path) or get_code(loader, name)
+    def exec_edited_module(loader: SourceFileLoader, module: ModuleType) -> None:
+        if loader.path in modules:
+            exec(modules[loader.path], vars(module))  # noqa: S102 - this is what a loader does
+        else:
+            exec_module(loader, module)
 
-    if modules:
-        patch_permanently(SourceFileLoader, "get_code", get_edited_code)
+    if modules:  # a patch of `get_code` would miss the loader of --fencepost-changed, which overrides that
+        patch_permanently(SourceFileLoader, "exec_module", exec_edited_module)
 
 
 def _edit_functions(file: EditedFile) -> CodeType:
@@ -41,15 +44,24 @@ def _edit_functions(file: EditedFile) -> CodeType:
     known = set(map(ast.dump, before.body))
     imports = [each for each in after.body if isinstance(each, ast.ImportFrom) and ast.dump(each) not in known]
     module = _compile(after.body, file)
-    new_code = dict(zip(_edited_within(_compile(before.body, file), file), _edited_within(module, file), strict=True))
+    new_code = list(_edited_within(module, file))
     gc.unfreeze()  # frozen objects would not be found
     for function in gc.get_objects():
         if type(function) is FunctionType and _is_edited(function.__code__, file):
-            if function.__code__ not in new_code:
+            old_code = list(_edited_within(_compile_as_loaded(function, file), file))
+            if function.__code__ not in old_code or len(old_code) != len(new_code):
                 raise NotExamined(f"runs code of {function.__qualname__} that differs from its source")
             exec(_compile(imports, file), function.__globals__)  # noqa: S102 - the imports of the edits
-            patch_permanently(function, "__code__", new_code[function.__code__])
+            patch_permanently(function, "__code__", new_code[old_code.index(function.__code__)])
     return module
+
+
+def _compile_as_loaded(function: FunctionType, file: EditedFile) -> CodeType:
+    """Compile the unedited file as the module of a function was compiled. --fencepost-changed adds marks to it."""
+    loader = function.__globals__.get("__loader__")
+    if isinstance(loader, SourceFileLoader):
+        return loader.source_to_code(file.before.encode(), file.path)
+    return _compile(ast.parse(file.before).body, file)
 
 
 def _compile(statements: Iterable[ast.stmt], file: EditedFile) -> CodeType:

@@ -29,11 +29,15 @@ class MarkingLoader(SourceFileLoader):
         self._note_call = note_call
 
     def get_code(self, _name: str) -> CodeType:
-        module = ast.parse(self.get_data(self.path), self.path)
+        return self.source_to_code(self.get_data(self.path), self.path)
+
+    def source_to_code(self, data: bytes, path: str) -> CodeType:  # type: ignore[override]  # it gets only a file's bytes
+        """Compile a source with its marks. The trial of a fix calls this, too, to recognize the loaded functions."""
+        module = ast.parse(data, path)
         for node in module.body:
             if isinstance(node, Function | ast.ClassDef) and node.name in self._impact.code[self._file]:
                 _mark(node, f"{self._file}::")
-        return compile(module, self.path, "exec", dont_inherit=True)
+        return compile(module, path, "exec", dont_inherit=True)
 
     def exec_module(self, module: ModuleType) -> None:
         patch_permanently(module, NOTE_CALL, self._note_call, create=True)
