@@ -30,9 +30,14 @@ class Statement:
         return bool(self.effects.writes) and self.committed < math.inf
 
     @property
+    def has_found_nothing(self) -> bool:
+        """Whether its condition has matched no row. It then holds no lock on a row, either."""
+        return self.response.summary == "0 rows"
+
+    @property
     def has_changed_rows(self) -> bool:
         """Whether it has committed writes, and its condition has matched any row."""
-        return self.has_committed_writes and self.response.summary != "0 rows"
+        return self.has_committed_writes and not self.has_found_nothing
 
 
 def statements_of(execution: Execution, actor: int) -> list[Statement]:

@@ -44,6 +44,7 @@ def test_the_place_is_the_function_that_is_responsible_for_both_steps(errors):
         "issues_card": "issues_card",
         "locks_late": "locks_late",
         "locks_nothing": "locks_nothing",
+        "locks_nothing_late": "locks_nothing_late",
         "through_fake": "through_fake",
         "through_repository": "through_repository",
         "through_service": "add_fine",
@@ -102,6 +103,7 @@ def test_both_lines_are_shown(outcome, lines):
         ("locks_late", "taken only after the read"),
         ("unlocks_early", "released before the write"),
         ("locks_nothing", "holds only the rows that exist"),
+        ("locks_nothing_late", "holds only the rows that exist"),
     ],
 )
 def test_the_advice_names_no_lock_or_transaction_that_is_there(errors, route, advice):

@@ -1,5 +1,6 @@
 """Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
 
+import math
 import re
 from dataclasses import replace
 
@@ -57,6 +58,9 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     is_duplicate = harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject))
     if is_duplicate or (window and anomaly is not Anomaly.UNHANDLED_REFUSAL and _inserts_what_it_missed(window)):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
+    if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL and _has_no_row_to_lock(window):
+        kind = Kind.CHECK_THEN_ACT  # the texts for the other kinds say to lock the row that is read
+        anomaly = Anomaly.PREDICATE_WRITE_SKEW
     advice = remedy_for(
         kind,
         layer,
@@ -136,6 +140,25 @@ def _inserts_what_it_missed(window: ReadWindow) -> bool:
     return bool(write and write.effects.inserts and write.effects.written_tables & window.read.effects.tables)
 
 
+def _has_no_row_to_lock(window: ReadWindow) -> bool:
+    """Return whether the read finds no row, and the request goes on to insert one."""
+    return window.read.has_found_nothing and _inserts_after_read(window, before=math.inf)
+
+
+def _inserts_after_read(window: ReadWindow, before: float) -> bool:
+    read = window.read
+    later = [each for each in window.alone.statements if read.began < each.began < before]
+    return any(region.name in read.effects.tables for each in later for region in each.effects.inserts)
+
+
+def _locks_nothing(lock: Statement, window: ReadWindow) -> bool:
+    """Return whether a lock would find no row at the time of the read, as in ``update_or_create()`` of a new row."""
+    if lock.effects.advisory_locks:
+        return False
+    has_own_row = window.read.has_found_nothing and _inserts_after_read(window, before=lock.began)
+    return lock.has_found_nothing or has_own_row
+
+
 def _is_plain_counter(harm: Harm, window: ReadWindow) -> bool:
     """Return whether a number is wrong on which neither the query nor a later branch seems to depend.
 
@@ -180,6 +203,8 @@ def _advice_on_locks(window: ReadWindow) -> str:
     locks = [each for each in window.alone.statements if each.began < act.index and is_lock(each)]
     on_same_tables = [each for each in locks if each.effects.advisory_locks or _locked(each) & read.effects.tables]
     earlier = [each for each in locks if each.began <= read.began and is_held(each, read.began)]
+    if on_same_tables and all(_locks_nothing(each, window) for each in on_same_tables):
+        return _LOCKS_NOTHING  # it would not help to take such a lock earlier, or to keep it longer
     if any(each.began > read.began for each in on_same_tables) and read not in locks:
         return _TOO_LATE
     if not earlier:

@@ -121,7 +121,7 @@ def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator
     transaction = idioms.transaction(Step.of(read), window.act)
     if transaction is None:
         return
-    if transaction and is_lock(read):
+    if transaction and is_lock(read) and not read.has_found_nothing:
         yield transaction
     tables = sorted(read.effects.tables & catalog.tables.keys())
     updated = {region.name for each in window.alone.statements for region in each.effects.updates}
@@ -141,7 +141,7 @@ def _locking_reads(idioms: Idioms, window: ReadWindow, table: str) -> Iterator[R
     function = idioms.function
     earlier = [each for each in window.alone.statements if each.began <= window.read.began]
     read = next((each for each in reversed(earlier) if table in each.effects.tables), None)
-    if read is None or read.effects.writes or is_lock(read):
+    if read is None or read.effects.writes or is_lock(read) or read.has_found_nothing:
         return
     line = function.line_in(application_sites(read.request.stack)[:1])
     transaction = idioms.transaction(Step.of(read), window.act)

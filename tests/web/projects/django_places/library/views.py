@@ -95,6 +95,14 @@ def locks_nothing(request):
     return store(Shelf(name="new"))
 
 
+def locks_nothing_late(request):
+    """`update_or_create` locks the row that it looks for, but there is none."""
+    if Shelf.objects.filter(name="late").exists():
+        return HttpResponse(status=409)
+    Shelf.objects.update_or_create(name="late")
+    return HttpResponse()
+
+
 def issues_card(request):
     if not Reader.objects.filter(name="").update(name="member"):
         return HttpResponse(status=409)
@@ -148,6 +156,7 @@ VIEWS = {
             locks_late,
             unlocks_early,
             locks_nothing,
+            locks_nothing_late,
             issues_card,
             through_fake,
             careless,
