@@ -13,6 +13,7 @@ from fencepost.web.data.jobs import Job, JobState
 from fencepost.web.data.results import Results
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.trials import Behavior, Conduct
+from fencepost.web.execution.changes import Change, ChangeType
 from fencepost.web.service import fixes
 
 pytestmark = pytest.mark.unit
@@ -39,7 +40,8 @@ def state(*findings, status="200", word="booked", scenario=Scenario.DOUBLE_SUBMI
 
 
 def job(endpoint):
-    return Job(requests=[SimpleNamespace(test="test", endpoint=endpoint, ordinal=1)], features=frozenset())
+    request = SimpleNamespace(test="test", endpoint=endpoint, ordinal=1, typed_words=frozenset({"7"}))
+    return Job(requests=[request], features=frozenset())
 
 
 def end_trials(search, batch, result):
@@ -69,6 +71,19 @@ def fix_after(search, result):
 )
 def test_a_remedy_is_no_fix_if_its_trial_has(result):
     assert fix_after(fixes.FixSearch(), result) is None
+
+
+@pytest.mark.parametrize(("value", "is_fix"), [("0", False), ("", False), ("7", True), ("NULL", True)])
+def test_a_constraint_is_no_fix_if_another_request_sets_its_column_to_a_constant(value, is_fix):
+    search = fixes.FixSearch()
+    change = Change(ChangeType.UPDATE, "seats", "id=1", "number", "3", value)
+    search.note_end(job("POST /move"), [mock.Mock()], state(status=change))
+    search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
+    while batch := search.next_batch([finding()]):
+        for trial in batch:
+            is_move = trial[0].endpoint == "POST /move"
+            end_trials(search, [trial], state(status=change) if is_move else state())
+    assert bool(search.fixes.of(finding())) is is_fix
 
 
 def test_a_fix_names_its_new_notes_and_the_jobs_that_were_not_kept(monkeypatch):

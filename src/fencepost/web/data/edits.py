@@ -1,11 +1,12 @@
 """The edits of a project that ``--fencepost-try-fixes`` tries. Replays and reports get the same text from here."""
 
 import io
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite
+from fencepost.web.data.recordings import OrmName
 
 
 class Splice(NamedTuple):
@@ -37,10 +38,34 @@ class UniqueConstraint:
 
     table: str
     columns: tuple[str, ...]
+    condition: str = ""
+    """The SQL that selects the rows to which it applies, unless it applies to all."""
+    foldings: tuple[tuple[str, str], ...] = ()
+    """The columns whose case is ignored, each with ``lower`` or ``upper``."""
+    orm: OrmName = OrmName.DJANGO
+    nullable: tuple[str, ...] = ()
+    """Those of the columns that may be NULL."""
+
+    def key(self, spell: Callable[[str], str] = str) -> str:
+        """Return the key of the index, such as ``shop_id, lower(email)``. ``spell`` may quote each column."""
+        foldings = dict(self.foldings)
+        parts = [f"{foldings[each]}({spell(each)})" if each in foldings else spell(each) for each in self.columns]
+        return ", ".join(parts)
 
     @property
     def instruction(self) -> str:
-        return f"add a `UniqueConstraint` on {self.table} ({', '.join(self.columns)}), with a migration"
+        kind = "`UniqueConstraint`"
+        option = "condition"
+        if self.orm is OrmName.SQLALCHEMY and (self.condition or self.foldings):  # its constraints have only columns
+            kind = "unique `Index`"
+            option = "postgresql_where"
+        scope = f" only for the rows where `{self.condition}` (pass `{option}`)" if self.condition else ""
+        return f"add a {kind} on {self.table} ({self.key()}){scope}, with a migration"
+
+    @property
+    def caveats(self) -> tuple[str, ...]:
+        """What may go wrong where no trial looks."""
+        return tuple(f"the constraint does not cover the rows in which {each} is NULL" for each in self.nullable)
 
 
 Edit = SourceEdit | UniqueConstraint

@@ -71,7 +71,7 @@ def remarks_on_fix(fix: Fix) -> Iterator[Remark]:
     bound = "" if fix.is_complete else "; the search was bounded (--fencepost-budget)"
     yield Remark("tried", f"{subject}, {runs} show neither this error nor a new one{exception}{bound}")
     yield from (Remark("note", f"the fix brings a new note: {each}") for each in fix.notes)
-    caveats = dict.fromkeys(each for edit in fix.edits if isinstance(edit, SourceEdit) for each in edit.caveats)
+    caveats = dict.fromkeys(each for edit in fix.edits for each in edit.caveats)
     yield from (Remark("note", caveat) for caveat in caveats)
     if fix.left_out:
         yield Remark("note", f"the fix was not tried with all requests to {abridged(fix.left_out)}")

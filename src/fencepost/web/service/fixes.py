@@ -20,12 +20,14 @@ from typing import TypeVar
 
 from fencepost.schedules.executions import Refusal
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.edits import Edit, Remedy, SourceEdit
+from fencepost.web.data.edits import Edit, Remedy, SourceEdit, UniqueConstraint
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
 from fencepost.web.data.jobs import Features, FixProgress, Job, JobState
 from fencepost.web.data.results import Competition, Fix, Fixes, Rejection
 from fencepost.web.data.trials import Bug, Trial
+from fencepost.web.data.units import words_in
+from fencepost.web.execution.changes import NULL, Change, ChangeType
 from fencepost.web.replay.checkpoint import branch_of
 
 MAX_KEPT_JOBS = 64
@@ -141,6 +143,9 @@ class FixSearch:
     def _attempt(self, bug: Bug, remedy: Remedy) -> _Trials[_Passed | Rejection]:
         cases = [case for case in self._cases if case.checkpoints and (case.has(bug) or _affects(remedy, case))]
         cases.sort(key=lambda case: (not case.failed, not case.has(bug)))  # the likeliest to object go first
+        for case in self._cases:
+            if reason := _constant_in_key(remedy, case):
+                return Rejection(remedy, f"{case.job.endpoint} {reason}")
         passed: _Passed = {}
         edits = self.fixes.edits + remedy
         while batch := cases[len(passed) : 2 * len(passed) + 1]:
@@ -238,6 +243,25 @@ def _successors(rejection: Rejection, earlier: Sequence[Rejection]) -> list[Reme
 
 def _affects(remedy: Remedy, case: _Case) -> bool:
     return any(map(case.state.conduct.is_affected_by, remedy))
+
+
+def _constant_in_key(remedy: Remedy, case: _Case) -> str:
+    """Say which column of a new constraint a request sets to a value that it was not sent, if it does.
+
+    With a constraint on (email, status), a view that sets the status to "cancelled" works only once for each address.
+    """
+    constraints = [edit for edit in remedy if isinstance(edit, UniqueConstraint)]
+    keys = {f"{each.table}.{column}" for each in constraints for column in each.columns}
+    typed = {word for request in case.job.requests for word in request.typed_words}
+    outcomes = [outcome for behavior in case.state.conduct.behaviors.values() for outcome in behavior.outcomes]
+    for change in sorted(each for outcome in outcomes for each in outcome if isinstance(each, Change)):
+        if change.verb is not ChangeType.UPDATE or change.name not in keys:
+            continue
+        words = words_in(change.after)
+        is_typed = bool(words) and words <= typed
+        if not (is_typed or change.is_reference or change.is_random or change.after == NULL):
+            return f"may fail, because it sets {change.name} to a value that another row may have"
+    return ""
 
 
 def _difference(before: JobState, after: JobState) -> str:

@@ -213,8 +213,9 @@ class Copy:
     def add_constraint(self, constraint: UniqueConstraint) -> None:
         """Add a constraint, if the copy has its table. Call this before any rows are loaded."""
         if name := self._names.get(constraint.table):
-            columns = ", ".join(map(identifier, constraint.columns))
-            self._client.query(f"TRUNCATE {name} CASCADE; ALTER TABLE {name} ADD UNIQUE ({columns})")
+            key = constraint.key(identifier)
+            where = f" WHERE {constraint.condition}" if constraint.condition else ""
+            self._client.query(f"TRUNCATE {name} CASCADE; CREATE UNIQUE INDEX ON {name} ({key}){where}")
 
     def set_default_isolation(self, level: Isolation) -> None:
         """Set the level of later connections. This form takes precedence over what the server has for the role."""

@@ -12,6 +12,7 @@ from fencepost.web.data.edits import SourceEdit, Splice, lines_of
 
 _Definition = ast.FunctionDef | ast.AsyncFunctionDef
 _Node = ast.stmt | ast.expr | ast.keyword
+_Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 
 
 class Function:
@@ -84,6 +85,53 @@ class Function:
                         return True
         return False
 
+    def may_skip(self, line: int, goal: int | None) -> bool:
+        """Return whether the function may get to a later line, or else to its end, without the call in this line."""
+        for node in self._parents:
+            match node:
+                case ast.Return() if goal is None and (node.end_lineno or node.lineno) < line:
+                    return True
+                case ast.BoolOp(op=ast.And()) | ast.IfExp() if spans(node, line):
+                    return True
+                case ast.If(test=test, body=body, orelse=orelse) if not spans(test, line):
+                    for taken, other in ((body, orelse), (orelse, body)):
+                        leaves = bool(other) and isinstance(other[-1], ast.Return | ast.Raise | ast.Continue)
+                        if _has_line(taken, line) and not _has_line(taken, goal) and not leaves:
+                            return True
+                case ast.match_case(body=body) if _has_line(body, line) and not _has_line(body, goal):
+                    return True
+        return False
+
+    def loops_around(self, line: int) -> list[ast.stmt | ast.expr]:
+        """Return the loops that may repeat a line. A ``for`` statement evaluates its iterable only once."""
+        loops: list[ast.stmt | ast.expr] = []
+        for node in self._parents:
+            if isinstance(node, ast.For | ast.AsyncFor) and _has_line(node.body, line):
+                loops.append(node)
+            if isinstance(node, ast.While | _Comprehension) and spans(node, line):
+                loops.append(node)
+        return loops
+
+    @property
+    def parameters(self) -> dict[str, ast.expr | None]:
+        """The default of each parameter that has a name, in their order."""
+        arguments = self.node.args
+        positional = [*arguments.posonlyargs, *arguments.args]
+        missing = [None] * (len(positional) - len(arguments.defaults))
+        names = [each.arg for each in (*positional, *arguments.kwonlyargs)]
+        return dict(zip(names, [*missing, *arguments.defaults, *arguments.kw_defaults], strict=True))
+
+    def assigns(self, name: str) -> bool:
+        return bool(self._stores(name))
+
+    def only_value_of(self, name: str) -> ast.expr | None:
+        """Return the value of a local variable that is assigned in one place."""
+        stores = self._stores(name)
+        if len(stores) != 1 or name in self.parameters:
+            return None
+        assignment = self._parents[stores[0]]
+        return assignment.value if isinstance(assignment, ast.Assign | ast.AnnAssign) else None
+
     def text_of(self, node: _Node) -> str:
         return self._source[self.start(node) : self.end(node)]
 
@@ -141,6 +189,10 @@ class Function:
         instruction = f"add `{text}` after `{abbreviated(node)}`"
         return self.edit(node.end_lineno or node.lineno, instruction, self.append(node, text))
 
+    def _stores(self, name: str) -> list[ast.Name]:
+        names = [node for node in self._parents if isinstance(node, ast.Name)]
+        return [node for node in names if node.id == name and isinstance(node.ctx, ast.Store)]
+
     def _indentation(self, statement: ast.stmt) -> str:
         return self._source[self._offsets[statement.lineno - 1] : self.start(statement)]
 
@@ -168,6 +220,10 @@ def call_of(statement: ast.stmt | None) -> ast.Call | None:
         case ast.Expr(value=ast.Call() as call) | ast.Expr(value=ast.Await(value=ast.Call() as call)):
             return call
     return None
+
+
+def _has_line(block: list[ast.stmt], line: int | None) -> bool:
+    return line is not None and any(spans(statement, line) for statement in block)
 
 
 def _section_of(module: str) -> str:

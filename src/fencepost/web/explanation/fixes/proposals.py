@@ -1,16 +1,14 @@
 """Chooses the remedies that are worth a trial, the most promising one first."""
 
 import ast
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import dropwhile
 
 from fencepost.findings.locations import location_of
 from fencepost.program.call_sites import CallStack
-from fencepost.races.statements import Statement
 from fencepost.web.adapters.orms.variables import Variable, Variables
-from fencepost.web.data.edits import Remedy, SourceEdit, UniqueConstraint
+from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import FunctionName
@@ -18,6 +16,7 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.changes import inserted_tables
 from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.explanation.fixes.constraints import constraint_for, is_skippable
 from fencepost.web.explanation.fixes.functions import Function, abbreviated
 from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
 from fencepost.web.explanation.places import ReadWindow, Step, find_window, is_lock, steps_around
@@ -27,10 +26,6 @@ from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import FailureCause, failure_of
 
 _IDIOMS: dict[OrmName, type[Idioms]] = {OrmName.DJANGO: DjangoIdioms, OrmName.SQLALCHEMY: SqlAlchemyIdioms}
-
-_STRING = re.compile(r"'(?:[^']|'')*'")
-_CONDITION = re.compile(r"\bWHERE\b(.*?)(?:\bORDER BY\b|\bLIMIT\b|\bFOR UPDATE\b|$)", re.DOTALL)
-_EQUATION = re.compile(r'[\s(]*(?:"?\w+"?\.)?"?(\w+)"? = \S+\s*')
 
 
 def for_race(finding: Finding, race: HarmfulRace) -> Iterator[Remedy]:
@@ -44,7 +39,7 @@ def for_race(finding: Finding, race: HarmfulRace) -> Iterator[Remedy]:
     if window is None:
         return
     if not race.harm.is_exception:
-        yield from _constraints(race, window.read)
+        yield from _constraints(race, window)
     part = race.baseline.parts[window.actor]
     if idioms := _idioms(finding, part, window.alone):
         yield from _locks(idioms, window, _variables(idioms, part))
@@ -94,15 +89,22 @@ def _sorted_loops(lock: CallStack) -> Iterator[Remedy]:
                 yield (function.edit(loop.iter.lineno, f"loop over `sorted({abbreviated(loop.iter)})`", *splices),)
 
 
-def _constraints(race: HarmfulRace, read: Statement) -> Iterator[Remedy]:
-    """Yield a constraint on the columns by which a request has looked for a row in vain, if it has only equations."""
-    condition = _CONDITION.search(_STRING.sub("''", read.request.text))
-    if condition is None or read.response.summary != "0 rows" or len(read.effects.tables) != 1:
+def _constraints(race: HarmfulRace, window: ReadWindow) -> Iterator[Remedy]:
+    """Yield a constraint against the row that a request has looked for in vain, and has then inserted."""
+    read = window.read
+    if not read.has_found_nothing or len(read.effects.tables) != 1:
         return
-    (table,) = read.effects.tables
-    equations = [_EQUATION.fullmatch(each) for each in condition[1].split(" AND ")]
-    if all(equations) and table in inserted_tables(race.harm.extra):
-        yield (UniqueConstraint(table, tuple(sorted({each[1] for each in equations if each}))),)
+    (name,) = read.effects.tables
+    if name not in inserted_tables(race.harm.extra) or is_skippable(read.request.stack, window.act.stack):
+        return
+    table = window.alone.testbed.seed.catalog.tables[name]
+    recording = race.baseline.parts[window.actor].replayer.recording
+    request = read.request
+    constraint = constraint_for(
+        request.text, request.stack, name, table, typed=recording.typed_words, orm=recording.orm
+    )
+    if constraint:
+        yield (constraint,)
 
 
 def _variables(idioms: Idioms, part: ActorPart) -> Variables:
