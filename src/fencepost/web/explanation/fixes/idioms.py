@@ -5,8 +5,9 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import takewhile
 
-from fencepost.program.call_sites import CallStack
+from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.races.statements import Statement
 from fencepost.storage.sql.effects import ControlVerb
 from fencepost.web.adapters.orms.variables import Variable
@@ -15,6 +16,7 @@ from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.functions import Function, abbreviated, call_of, spans
 from fencepost.web.explanation.places import Step
+from fencepost.web.replay.messages import Effect
 
 _JOIN = re.compile(r"\bJOIN\b")
 _ATOMIC = re.compile(r"(\w+\.)*atomic(\(.*\))?")
@@ -52,6 +54,26 @@ class Idioms(ABC):
         """Return a lock with its ``milder`` form, if it has one."""
         return lock
 
+    def _loops_with_effects(self) -> Iterator[ast.stmt | ast.expr]:
+        """Yield the function's loops that send mails, enqueue tasks or call services, and its calls of such loops.
+
+        If the last iteration fails, one transaction would forget the effects of all the others, so that the next run
+        repeats them. A trial does not show that if the test has one row.
+        """
+        for action in self.alone.execution.actions:
+            effect = action.response.details if action.response else None
+            if not isinstance(effect, Effect):
+                continue
+            line = self.function.line_in(effect.stack)
+            if line is None:
+                continue
+            yield from self.function.loops_around(line)
+            sites = application_sites(effect.stack)
+            callees = takewhile(lambda site: self.function.line_in((site,)) is None, sites)
+            statement = self.function.statement_at(line)
+            if statement and any(map(_is_in_loop, callees)):
+                yield statement
+
 
 class DjangoIdioms(Idioms):
     def transaction(self, first: Step, last: Step) -> Remedy | None:
@@ -64,6 +86,8 @@ class DjangoIdioms(Idioms):
             return ()
         is_generator = any(isinstance(each, ast.Yield | ast.YieldFrom) for each in ast.walk(node))
         if is_generator or isinstance(node, ast.AsyncFunctionDef):  # the body would run after the commit
+            return None
+        if any(self._loops_with_effects()):
             return None
         name, imports = function.imported("django.db", "transaction")
         instruction = f"put `@{name}.atomic` directly above `def {node.name}`"
@@ -144,6 +168,8 @@ class SqlAlchemyIdioms(Idioms):
                 return None
             if not isinstance(call.func, ast.Attribute) or call.func.attr != "commit":
                 return None
+            if self._extends_over_loop(statement, final):
+                return None
             end = function.end(call.func)
             flush = Splice(end - len("commit"), end, "flush")
             edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush, caveats=(_ROLLBACK,)))
@@ -152,6 +178,8 @@ class SqlAlchemyIdioms(Idioms):
     def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
         """Add ``populate_existing``, too. An instance that the session has loaded before would keep its values."""
         function = self.function
+        if self._commits_in_loop_after(read):
+            return None
         model = _model_in(node) if _JOIN.search(read.request.text) else ""
         lock = f".with_for_update(of={model})" if model else ".with_for_update()"
         match node:
@@ -190,11 +218,31 @@ class SqlAlchemyIdioms(Idioms):
             instruction = f"move `{abbreviated(call)}` below the commit in line {final.lineno}"
             yield function.edit(statement.lineno, instruction, *function.move_after(statement, final))
 
+    def _extends_over_loop(self, commit: ast.stmt, final: ast.stmt) -> bool:
+        """Return whether leaving a commit to the final one would put a whole loop with effects into the transaction."""
+        for loop in self._loops_with_effects():
+            if commit.lineno <= (loop.end_lineno or loop.lineno) < final.lineno:
+                return True
+        return False
+
+    def _commits_in_loop_after(self, read: Statement) -> bool:
+        """Return whether a later loop commits. Its first iteration would release the locks on all rows of the read."""
+        function = self.function
+        own_loops = function.loops_around(function.line_in(read.request.stack) or 0)
+        # Only the first commit ends the transaction of the read.
+        commit = next(iter(self._commits(read.began)), None)
+        return commit is not None and any(loop not in own_loops for loop in function.loops_around(commit.lineno))
+
     def _commits(self, start: int, end: float = float("inf")) -> list[ast.stmt | None]:
         """Return the statement of the function that leads to each commit between two times, where it has one."""
         between = [each for each in self.alone.statements if start <= each.began < end]
         stacks = [each.request.stack for each in between if each.effects.has(ControlVerb.COMMIT)]
         return [self.function.statement_at(self.function.line_in(stack)) for stack in stacks]
+
+
+def _is_in_loop(site: CallSite) -> bool:
+    function = Function.at(site)
+    return function is not None and bool(function.loops_around(site.line))
 
 
 def _model_in(query: ast.expr) -> str:
