@@ -184,8 +184,10 @@ class Function:
     def edit(self, line: int, instruction: str, *splices: Splice, caveats: tuple[str, ...] = ()) -> SourceEdit:
         return SourceEdit(CallSite(self.path, line, self.name), instruction, splices, self._source, caveats)
 
-    def extend(self, node: ast.expr, text: str) -> SourceEdit:
-        """Return the edit that appends some text to an expression."""
+    def extend(self, node: ast.expr, text: str) -> SourceEdit | None:
+        """Return the edit that appends a call to an expression. In ``a | b``, that would apply only to ``b``."""
+        if not isinstance(node, ast.Name | ast.Attribute | ast.Call | ast.Subscript):
+            return None
         instruction = f"add `{text}` after `{abbreviated(node)}`"
         return self.edit(node.end_lineno or node.lineno, instruction, self.append(node, text))
 

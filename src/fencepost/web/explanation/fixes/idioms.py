@@ -10,7 +10,7 @@ from itertools import takewhile
 from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.races.statements import Statement
 from fencepost.storage.sql.effects import ControlVerb
-from fencepost.web.adapters.orms.variables import Variable
+from fencepost.web.adapters.orms.variables import Scope, Variable
 from fencepost.web.data.edits import Remedy, SourceEdit, Splice
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.testbed import RequestRun
@@ -39,7 +39,7 @@ class Idioms(ABC):
         """Return the edits that put two steps into one transaction, or None if the function cannot do that."""
 
     @abstractmethod
-    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:
         """Return the edit that makes a read lock its rows, if this expression looks like its query."""
 
     @abstractmethod
@@ -94,26 +94,32 @@ class DjangoIdioms(Idioms):
         decorator = function.insert_before(node, f"@{name}.atomic")
         return (function.edit(node.lineno, instruction, *imports, decorator, caveats=(_ROLLBACK,)),)
 
-    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:
+        if self._has_own_database(node):
+            return None
         # PostgreSQL cannot lock the nullable side of a join.
         lock = '.select_for_update(of=["self"])' if _JOIN.search(read.request.text) else ".select_for_update()"
         match node:
             case ast.Call(func=ast.Name(id="get_object_or_404" | "get_list_or_404"), args=[query, *_]):
-                is_model = abbreviated(query).rpartition(".")[2][:1].isupper()
-                return self.function.extend(query, f".objects{lock}" if is_model else lock)
+                return self.function.extend(query, _default_manager(query, scope) + lock)
             case ast.Call(func=ast.Attribute(attr="get"), args=[ast.Constant(), *_]):  # that of a dictionary
                 return None
             case ast.Call(func=ast.Attribute(query, "get" | "get_or_create" | "first" | "last" | "latest" | "exists")):
                 return self.function.extend(query, lock)
         match next(self.function.ancestors(node)):
             case ast.For(iter=query) | ast.comprehension(iter=query) | ast.Call(func=ast.Name("list"), args=[query]):
-                if query is node and isinstance(node, ast.Name | ast.Attribute | ast.Call):
+                if query is node and not isinstance(node, ast.Subscript):
                     return self.function.extend(node, lock)
         return None
 
     def lock(self, variable: Variable, *, reloads: bool) -> tuple[list[str], list[Splice]]:
-        lock = f"{variable.source}.select_for_update().filter(pk={variable.name}.pk).exists()"
-        return [lock, f"{variable.name}.refresh_from_db()"] if reloads else [lock], []
+        query = f"{variable.source}.select_for_update()"
+        if reloads and variable.refreshes_from_query:
+            return [f"{variable.name}.refresh_from_db(from_queryset={query})"], []
+        lines = [f"{query}.get(pk={variable.key})"]
+        if reloads:
+            lines.append(f"{variable.name}.refresh_from_db()")
+        return lines, []
 
     def with_fallback(self, lock: SourceEdit) -> SourceEdit:
         """``FOR UPDATE`` also blocks each insert that refers to the row, which ``FOR NO KEY UPDATE`` does not."""
@@ -155,6 +161,16 @@ class DjangoIdioms(Idioms):
             )
             return
 
+    def _has_own_database(self, query: ast.expr) -> bool:
+        """Return whether a query has ``using(...)`` without a transaction there. In tests, a replica is a mirror."""
+        source = ast.unparse(self.function.node)
+        for node in ast.walk(query):
+            match node:
+                case ast.Call(func=ast.Attribute(attr="using"), args=[alias]):
+                    name = ast.unparse(alias)
+                    return name != "'default'" and not re.search(rf"atomic\((using=)?{re.escape(name)}[,)]", source)
+        return False
+
 
 class SqlAlchemyIdioms(Idioms):
     def transaction(self, first: Step, last: Step) -> Remedy | None:
@@ -175,7 +191,7 @@ class SqlAlchemyIdioms(Idioms):
             edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush, caveats=(_ROLLBACK,)))
         return tuple(edits)
 
-    def locking_read(self, node: ast.expr, read: Statement) -> SourceEdit | None:
+    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:  # noqa: ARG002 - Django's
         """Add ``populate_existing``, too. An instance that the session has loaded before would keep its values."""
         function = self.function
         if self._commits_in_loop_after(read):
@@ -187,7 +203,12 @@ class SqlAlchemyIdioms(Idioms):
                 return function.extend(query, f"{lock}.execution_options(populate_existing=True)")
             case ast.Call(func=ast.Attribute(attr="get" | "get_one"), args=[ast.Name() | ast.Attribute(), key]):
                 option = f'{{"of": {model}}}' if model else "True"
-                options = f"with_for_update={option}, populate_existing=True"
+                given = {each.arg for each in node.keywords}
+                if "with_for_update" in given:
+                    return None
+                options = f"with_for_update={option}"
+                if "populate_existing" not in given:
+                    options += ", populate_existing=True"
                 instruction = f"pass `{options}` to `{abbreviated(node)}`"
                 return function.edit(node.lineno, instruction, function.append(key, f", {options}"))
             case ast.Call(func=ast.Attribute(query, method)) if "query" in abbreviated(query):
@@ -243,6 +264,15 @@ class SqlAlchemyIdioms(Idioms):
 def _is_in_loop(site: CallSite) -> bool:
     function = Function.at(site)
     return function is not None and bool(function.loops_around(site.line))
+
+
+def _default_manager(query: ast.expr, scope: Scope) -> str:
+    """Return what ``get_object_or_404`` appends to its first argument: a manager for a model, and else nothing."""
+    if name := scope.default_managers.get(ast.unparse(query)):
+        return f".{name}"
+    last = abbreviated(query).rpartition(".")[2]
+    looks_like_model = last == "model" or (last[:1].isupper() and not last.isupper())  # `self.model`, `app.models.Card`
+    return "._default_manager" if looks_like_model else ""
 
 
 def _model_in(query: ast.expr) -> str:

@@ -7,7 +7,7 @@ from itertools import dropwhile
 
 from fencepost.findings.locations import location_of
 from fencepost.program.call_sites import CallStack
-from fencepost.web.adapters.orms.variables import Variable, Variables
+from fencepost.web.adapters.orms.variables import Scope, Variable, Variables
 from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.recordings import OrmName
@@ -119,26 +119,50 @@ def _variables(idioms: Idioms, part: ActorPart) -> Variables:
 def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator[Remedy]:
     """Yield a lock on the rows that were read, and then on each of their parents, with its transaction."""
     read = window.read
-    catalog = window.alone.testbed.seed.catalog
     transaction = idioms.transaction(Step.of(read), window.act)
     if transaction is None:
         return
     if transaction and is_lock(read) and not read.has_found_nothing:
         yield transaction
-    tables = sorted(read.effects.tables & catalog.tables.keys())
+    tables = sorted(read.effects.tables & window.alone.testbed.seed.catalog.tables.keys())
     updated = {region.name for each in window.alone.statements for region in each.effects.updates}
-    sought = {column for region in read.effects.regions for column, _ in region.where}
-    keys = [key for table in tables for key in catalog.tables[table].foreign_keys]
-    parents = [key.parent for key in keys if not sought.isdisjoint(key.columns)]
     # A lock on the rows that exist does not keep out a new one.
     own = [table for table in tables if table in updated or table not in inserted_tables(window.alone.changes)]
-    for table in sorted(dict.fromkeys([*own, *parents]), key=lambda table: table not in updated):
-        yield from _locking_reads(idioms, window, table)
-        for lock in _instance_locks(idioms, window, variables, table, reloads=table in tables):
-            yield (*transaction, idioms.with_fallback(lock))
+    remedies: list[Remedy] = []
+    for table in sorted(dict.fromkeys([*own, *_parents(window)]), key=lambda table: table not in updated):
+        remedies += _locks_on(idioms, window, variables, table)
+    yield from remedies
+
+    # A request may check its own invoice, and then look for the highest number of that company. That takes both locks.
+    for later in window.alone.statements:
+        if read.began < later.began < window.act.index and not later.effects.writes:
+            narrower = replace(window, read=later)
+            locks = [each for table in _parents(narrower) for each in _locks_on(idioms, narrower, variables, table)]
+            if remedies and locks and later.effects.tables & updated:
+                yield remedies[0] + locks[0]
 
 
-def _locking_reads(idioms: Idioms, window: ReadWindow, table: str) -> Iterator[Remedy]:
+def _parents(window: ReadWindow) -> list[str]:
+    """Return the tables of the rows whose children the read looks for."""
+    effects = window.read.effects
+    catalog = window.alone.testbed.seed.catalog
+    sought = {column for region in effects.regions for column, _ in region.where}
+    tables = sorted(effects.tables & catalog.tables.keys())
+    keys = [key for table in tables for key in catalog.tables[table].foreign_keys]
+    return [key.parent for key in keys if not sought.isdisjoint(key.columns)]
+
+
+def _locks_on(idioms: Idioms, window: ReadWindow, variables: Variables, table: str) -> Iterator[Remedy]:
+    """Yield the ways to hold a lock on a row of one table throughout the window."""
+    transaction = idioms.transaction(Step.of(window.read), window.act)
+    if transaction is None:
+        return
+    yield from _locking_reads(idioms, window, variables, table)
+    for lock in _instance_locks(idioms, window, variables, table, reloads=table in window.read.effects.tables):
+        yield (*transaction, idioms.with_fallback(lock))
+
+
+def _locking_reads(idioms: Idioms, window: ReadWindow, variables: Variables, table: str) -> Iterator[Remedy]:
     """Yield the ways to make the stale read lock, or the last read of a parent, if the function itself makes it."""
     function = idioms.function
     earlier = [each for each in window.alone.statements if each.began <= window.read.began]
@@ -148,7 +172,8 @@ def _locking_reads(idioms: Idioms, window: ReadWindow, table: str) -> Iterator[R
     line = function.line_in(application_sites(read.request.stack)[:1])
     transaction = idioms.transaction(Step.of(read), window.act)
     if line is not None and transaction is not None:
-        edits = (idioms.locking_read(node, read) for node in function.nodes_at(line))
+        scope = variables.get(line, Scope([], {}))
+        edits = (idioms.locking_read(node, read, scope) for node in function.nodes_at(line))
         yield from ((*transaction, idioms.with_fallback(edit)) for edit in edits if edit)
 
 
@@ -164,8 +189,9 @@ def _instance_locks(
     seen: set[str] = set()
     for statement in dropwhile(lambda each: reading not in (None, each), order):
         replaced = _targets(statement) if statement is reading else ()
-        for variable in statements[statement]:
-            if variable.table == table and variable.name not in (*seen, *replaced):
+        for variable in statements[statement].instances:
+            is_replaced = any(f"{variable.name}.".startswith(f"{target}.") for target in replaced)
+            if variable.table == table and variable.name not in seen and not is_replaced:
                 seen.add(variable.name)
                 yield _instance_lock(idioms, statement, variable, reloads=reloads)
         if statement is acting or not reloads:  # after the read, only a reload can help
@@ -176,7 +202,7 @@ def _instance_lock(idioms: Idioms, statement: ast.stmt, variable: Variable, *, r
     function = idioms.function
     lines, imports = idioms.lock(variable, reloads=reloads)
     code = "; ".join(lines)
-    if function.may_be_none(variable.name):
+    if variable.is_optional or function.may_be_none(variable.name):
         lines = [f"if {variable.name}:", *(f"    {line}" for line in lines)]
         code = f"{lines[0]} {code}"
     splice = function.insert_before(statement, *lines)
