@@ -19,14 +19,14 @@ def rejections_of(error):
     return "; ".join(each["reason"] for each in error["rejected_fixes"])
 
 
-def run_with_fixes(project):
+def run_with_fixes(project, *arguments):
     subprocess.run(["git", "apply", "results/fixes.diff"], cwd=project.directory, check=True)  # noqa: S607 - any Git
-    return project.run()
+    return project.run(*arguments)
 
 
 def test_django(project):
     farm = project("django_fixes")
-    before = farm.run("--fencepost-try-fixes")
+    before = farm.run("test_farm.py", "--fencepost-try-fixes")
     errors = errors_of(before)
     assert before.exit_status == 1
     assert 'select_for_update(of=["self"])' in fix_of(errors["score"])
@@ -35,7 +35,7 @@ def test_django(project):
     assert "after `Stable`" in fix_of(errors["board"])
     assert "lock a parent row" in errors["like"]["help"]
     assert "after `hives`" in fix_of(errors["harvest"])
-    assert "self.refresh_from_db()" in fix_of(errors["Silo.fill"])
+    assert "self.refresh_from_db(from_queryset=Silo.objects.select_for_update())" in fix_of(errors["Silo.fill"])
     assert "farm_breed (name)" in fix_of(errors["add_breed"])
     assert "IntegrityError" in errors["add_breed"]["fix"]["exceptions"][0]
     assert "deadlock" in rejections_of(errors["water"])
@@ -46,7 +46,7 @@ def test_django(project):
         assert "a rollback will not undo" in text
         assert "no remedy has worked" in text
 
-    after = run_with_fixes(farm)
+    after = run_with_fixes(farm, "test_farm.py")
     assert errors_of(after).keys() == {"add_breed", "water", "enter"}  # a constraint is not in the diff
     assert "fix" not in errors_of(after)["water"]
     assert after.examined == before.examined
@@ -54,7 +54,7 @@ def test_django(project):
 
 def test_sqlalchemy(project):
     mill = project("sqlalchemy_fixes")
-    before = mill.run("--fencepost-try-fixes")
+    before = mill.run("-k", "not few_rows", "--fencepost-try-fixes")
     errors = errors_of(before)
     assert "with_for_update(of=Sack)" in fix_of(errors["weigh"])
     assert "with_for_update=True, populate_existing=True" in fix_of(errors["load"])
@@ -64,6 +64,27 @@ def test_sqlalchemy(project):
     assert "flask.g.session.refresh(flask.g.sieve" in fix_of(errors["sift"])
     assert errors["turn"]["fix"] is None
 
-    after = run_with_fixes(mill)
+    after = run_with_fixes(mill, "-k", "not few_rows")
     assert errors_of(after).keys() == {"turn"}
     assert after.examined == before.examined
+
+
+def test_a_django_fix_holds_beyond_the_rows_of_the_tests(project):
+    errors = errors_of(project("django_fixes").run("test_few_rows.py", "-k", "not issue", "--fencepost-try-fixes"))
+    assert "`.valid.select_for_update()` after `Card`" in fix_of(errors["pay"])
+    assert "from_queryset=self.__class__._base_manager" in fix_of(errors["Purse.top_up"])
+    assert """(upper(email)) only for the rows where `"status" = 'active'`""" in fix_of(errors["join"])
+    assert errors["remind"]["fix"] is None
+
+
+def test_a_parent_is_locked_that_the_function_reaches_only_through_its_child(project):
+    farm = project("django_fixes")
+    farm.run("test_few_rows.py::test_issue", "--fencepost-try-fixes")
+    assert "select_for_update().get(pk=bill.dairy_id)" in (farm.directory / "results/fixes.diff").read_text()
+
+
+def test_a_sqlalchemy_fix_holds_beyond_the_rows_of_the_tests(project):
+    errors = errors_of(project("sqlalchemy_fixes").run("-k", "few_rows", "--fencepost-try-fixes"))
+    assert "`Index` on millers (name) only for the rows where `left_in IS NULL`" in fix_of(errors["hire"])
+    assert (errors["remind"]["fix"], errors["remind"]["rejected_fixes"]) == (None, [])
+    assert errors["thank"]["fix"] is None

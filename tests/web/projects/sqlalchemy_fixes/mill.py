@@ -58,6 +58,20 @@ class Sieve(Base):
     __tablename__ = "sieves"
 
 
+class Miller(Base):
+    __tablename__ = "millers"
+    name: Mapped[str]
+    left_in: Mapped[int | None]
+
+
+class Debt(Base):
+    __tablename__ = "debts"
+
+
+class Gift(Base):
+    __tablename__ = "gifts"
+
+
 @app.post("/weigh")
 def weigh():
     with Session() as session:
@@ -116,6 +130,41 @@ def turn():
         save(session)
         session.query(Wheel).update({"amount": amount + 1})
         save(session)
+    return ""
+
+
+@app.post("/hire/<name>")
+def hire(name):
+    """Any number of former millers may have the same name."""
+    with Session() as session:
+        if session.scalar(select(Miller).where(Miller.name == name, Miller.left_in.is_(None))):
+            return "", 409
+        session.add(Miller(name=name))
+        session.commit()
+    return ""
+
+
+@app.post("/remind")
+def remind():
+    """In one transaction, an error at the last debt would have all mails sent again."""
+    with Session() as session:
+        for debt in session.scalars(select(Debt).where(Debt.amount > 0)).all():
+            debt.amount = 0
+            session.commit()
+            smtplib.SMTP().sendmail("mill@example.com", ["ada@example.com"], "Please pay")
+        session.add(Farmer())
+        session.commit()
+    return ""
+
+
+@app.post("/thank")
+def thank():
+    """The first commit would release the locks on all gifts, which a test with one gift does not show."""
+    with Session() as session:
+        for gift in session.scalars(select(Gift).where(Gift.amount > 0)).all():
+            smtplib.SMTP().sendmail("mill@example.com", ["ada@example.com"], "Thank you")
+            gift.amount = 0
+            session.commit()
     return ""
 
 

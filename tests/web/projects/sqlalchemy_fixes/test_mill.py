@@ -2,7 +2,7 @@ import asyncio
 from unittest import mock
 
 import pytest
-from mill import Base, Bin, Cart, Order, Oven, Sack, Session, Sieve, Wheel, app, heat, pour
+from mill import Base, Bin, Cart, Debt, Gift, Order, Oven, Sack, Session, Sieve, Wheel, app, heat, pour
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
@@ -13,13 +13,18 @@ def database(tmp_path):
     Base.metadata.create_all(engine)
     Session.configure(bind=engine)
     with Session.begin() as session:
-        session.add_all([Sack(), Cart(), Order(), Bin(), Wheel(), Oven(), Sieve()])
+        session.add_all([Sack(), Cart(), Order(), Bin(), Wheel(), Oven(), Sieve(), Debt(), Gift()])
 
 
 @pytest.mark.parametrize("url", ["/weigh", "/load", "/bill", "/sift", "/turn"])
 def test_view(url):
     with mock.patch("smtplib.SMTP.sendmail"):
         assert app.test_client().post(url).status_code == 200
+
+
+@pytest.mark.parametrize("url", ["/hire/ada", "/remind", "/thank"])
+def test_view_with_few_rows(url):
+    test_view(url)
 
 
 def test_pour():

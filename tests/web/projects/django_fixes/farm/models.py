@@ -67,3 +67,44 @@ class Gate(models.Model):
 
 class Guest(models.Model):
     pass
+
+
+class Valid(models.Manager):
+    def get_queryset(self):
+        return super().get_queryset().filter(is_blocked=False)
+
+
+class Purse(models.Model):
+    cents = models.IntegerField(default=70)
+
+    class Meta:
+        abstract = True
+
+    def top_up(self, cents):
+        """Other models may inherit this, so its lock must not name `Card`."""
+        self.cents += cents
+        self.save()
+
+
+class Card(Purse):
+    is_blocked = models.BooleanField(default=False)
+    valid = Valid()
+    objects = models.Manager()
+
+
+class Member(models.Model):
+    email = models.TextField()
+    status = models.TextField(default="active")
+
+
+class Debt(models.Model):
+    is_reminded = models.BooleanField(default=False)
+
+
+class Dairy(models.Model):
+    pass
+
+
+class Bill(models.Model):
+    dairy = models.ForeignKey(Dairy, models.CASCADE)
+    number = models.IntegerField(null=True)

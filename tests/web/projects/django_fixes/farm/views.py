@@ -4,12 +4,30 @@ import time
 
 from django.core.mail import send_mail
 from django.db import transaction
-from django.db.models import F
+from django.db.models import F, Max
 from django.http import HttpResponse
 from django.shortcuts import get_object_or_404
 from django.urls import path
 
-from farm.models import Archer, Breed, Club, Gate, Guest, Horse, Lease, Plot, Pond, Song, Stable, Trough, Well
+from farm.models import (
+    Archer,
+    Bill,
+    Breed,
+    Card,
+    Club,
+    Debt,
+    Gate,
+    Guest,
+    Horse,
+    Lease,
+    Member,
+    Plot,
+    Pond,
+    Song,
+    Stable,
+    Trough,
+    Well,
+)
 
 
 @transaction.atomic
@@ -89,6 +107,43 @@ def enter(request, pk):
     return HttpResponse()
 
 
+def pay(request, pk):
+    """With `Card.objects`, a blocked card could pay."""
+    card = get_object_or_404(Card, pk=pk)
+    card.cents -= 10
+    card.save()
+    return HttpResponse()
+
+
+def join(request):
+    """Any number of former members may have the same address."""
+    if Member.objects.filter(email__iexact=request.POST["email"], status="active").exists():
+        return HttpResponse(status=409)
+    Member.objects.create(email=request.POST["email"])
+    return HttpResponse()
+
+
+def remind(request):
+    """In one transaction, an error at the last debt would have all mails sent again."""
+    for debt in Debt.objects.filter(is_reminded=False):
+        debt.is_reminded = True
+        debt.save()
+        send_mail("Please pay", "", "office@example.com", ["tenant@example.com"])
+    return HttpResponse()
+
+
+@transaction.atomic
+def issue(request, pk):
+    """A lock on the bill does not keep another bill from getting the same number."""
+    bill = Bill.objects.get(pk=pk)
+    if bill.number:
+        return HttpResponse(status=409)
+    last = Bill.objects.filter(dairy=bill.dairy).aggregate(last=Max("number"))["last"] or 0
+    bill.number = last + 1
+    bill.save()
+    return HttpResponse()
+
+
 urlpatterns = [
     path("score/<int:pk>", score),
     path("move/<int:source>/<int:target>", move_carp),
@@ -99,4 +154,9 @@ urlpatterns = [
     path("like/<int:pk>", like),
     path("drain", drain),
     path("enter/<int:pk>", enter),
+    path("pay/<int:pk>", pay),
+    path("join", join),
+    path("remind", remind),
+    path("issue/<int:pk>", issue),
+    path("v2/issue/<int:pk>", issue),
 ]
