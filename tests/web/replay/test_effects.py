@@ -19,6 +19,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import parse_effects
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.effects.mocks import kind_of_effect
+from fencepost.web.replay.hosts import answer_own_name
 from fencepost.web.replay.messages import EffectKind
 from tests.web.replays import in_replay, is_untouched
 
@@ -28,6 +29,7 @@ MAIL, TASK, CALL = EffectKind.MAIL, EffectKind.TASK, EffectKind.CALL
 
 def replayed(function, named=None):
     def run(link):
+        answer_own_name()  # smtplib asks for it
         report_effects(link, named or {})
         return function()
 

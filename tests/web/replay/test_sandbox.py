@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from socket import gethostbyname
 
 import psycopg2
 import pytest
@@ -219,7 +220,8 @@ def connect_in_c(address):
         (socket.create_connection, "connects to {}:{} ("),
         (lambda address: socket.socket().connect_ex(address), "connects to {}:{} ("),
         (lambda at: psycopg2.connect(host=at[0], port=at[1], connect_timeout=2), "connects to PostgreSQL at {}:{} ("),
-        (lambda address: socket.gethostbyname(address[0]), "looks up the host {} ("),
+        (lambda address: socket.create_connection(("localhost", address[1])), "connects to localhost:{1} ("),
+        (lambda address: socket.create_connection((socket.gethostname(), address[1])), "connects to {0}:{1} ("),
         (connect_in_c, "connects to the network through a library written in C ("),
     ],
 )
@@ -227,6 +229,40 @@ def test_a_connection_is_stopped(sandboxed, listener, connect, reason):
     address = listener.getsockname()
     assert sandboxed(lambda: connect(address)).obstacle.startswith(reason.format(*address))
     assert is_untouched(listener)
+
+
+OWN_LOOKUPS = {
+    "by name": (lambda name: gethostbyname(name.upper()), "127.0.0.1"),
+    "with aliases": (lambda name: socket.gethostbyname_ex(name)[2], ["127.0.0.1"]),
+    "of the full name": (lambda _: socket.gethostbyname(socket.getfqdn()), "127.0.0.1"),
+    "by address": (lambda name: socket.gethostbyaddr(socket.gethostbyname(name))[0], "localhost.localdomain"),
+    "of localhost": (lambda _: socket.getaddrinfo("localhost", None)[0][4], ("127.0.0.1", 0)),
+    "of IPv6": (lambda name: socket.getaddrinfo(name.encode(), None, socket.AF_INET6)[0][4], ("::1", 0, 0, 0)),
+    "with a port": (
+        lambda name: socket.getaddrinfo(name, "80", type=socket.SOCK_STREAM),
+        [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", ("127.0.0.1", 80))],
+    ),
+    "name info": (lambda _: socket.getnameinfo(("127.0.0.1", 0), 0), ("localhost.localdomain", "0")),
+}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("look_up", "answer"), OWN_LOOKUPS.values(), ids=OWN_LOOKUPS)
+def test_the_own_name_is_answered_with_loopback(sandboxed, look_up, answer):
+    outcome = sandboxed(lambda: look_up(socket.gethostname()))
+    assert (outcome.obstacle, outcome.value) == ("", answer)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("name", ["gethostbyname", "gethostbyname_ex", "gethostbyaddr"])
+def test_the_look_up_of_another_host_is_stopped(sandboxed, name):
+    assert sandboxed(lambda: getattr(socket, name)("127.0.0.2")).obstacle.startswith("looks up the host 127.0.0.2 (")
+
+
+@pytest.mark.integration
+def test_a_mocked_look_up_keeps_its_answer(sandboxed, monkeypatch):
+    monkeypatch.setattr(socket, "gethostbyname", lambda _: "mocked")
+    assert sandboxed(lambda: socket.gethostbyname(socket.gethostname())).value == "mocked"
 
 
 @pytest.mark.integration

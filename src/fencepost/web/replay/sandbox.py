@@ -16,6 +16,7 @@ from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit
 from fencepost.web.adapters.orms.base import Address
+from fencepost.web.replay.hosts import answer_own_name
 from fencepost.web.replay.link import Link
 
 
@@ -32,6 +33,7 @@ class ReplaySandbox(Sandbox):
         )
         super().__init__(permit, link.block)
         self._guard_new_sqlite_connections()
+        answer_own_name()
 
     def _guard_new_sqlite_connections(self) -> None:
         """A database in memory is allowed, but it could attach a real one."""

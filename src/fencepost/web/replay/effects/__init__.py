@@ -1,10 +1,8 @@
 """Reports what a replay does outside of the database: mail, tasks, outgoing calls and logins."""
 
-import socket
 import sys
 from collections.abc import Mapping
 
-from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.patchers import find_replacements
 from fencepost.web.replay.effects import http, mail, mocks, named, tasks
 from fencepost.web.replay.effects.reporter import EffectReporter
@@ -21,8 +19,6 @@ def report_effects(link: Link, named_effects: Mapping[str, object]) -> None:
     mail.stub(reporter)
     tasks.stub(reporter)
     http.watch(reporter)
-    # A Message-ID needs this name, for which the original would ask a name server.
-    patch_permanently(socket, "getfqdn", lambda name="": name or "localhost.localdomain")
 
     def report_login(*_: object, **__: object) -> None:
         reporter.report(EffectKind.LOGIN, "log in", {})
