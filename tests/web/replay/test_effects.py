@@ -10,6 +10,7 @@ import types
 from email.message import EmailMessage
 from unittest import mock
 
+import blinker
 import httpx
 import pytest
 import requests
@@ -66,6 +67,25 @@ def test_each_incorrect_view_is_found_and_no_correct_one(project):
     charge = next(each for each in outcome.report["findings"] if each["endpoints"] == ["POST /wrong/charge"])
     assert charge["location"]["function"] == "wrong_charge"
     assert "POST bank.invalid(path='/charges')" in outcome.output
+
+
+class SignalWithoutBlinker:
+    """What Flask 2.2 has in place of a signal."""
+
+    def send(self, *_, **__):
+        pass
+
+    def connect(self, *_, **__):
+        raise RuntimeError("Signalling support is unavailable because the blinker library is not installed.")
+
+
+@pytest.mark.parametrize("signal_class", [blinker.Signal, SignalWithoutBlinker])
+def test_a_login_of_flask_is_seen_with_and_without_blinker(monkeypatch, signal_class):
+    flask_login = types.ModuleType("flask_login")
+    flask_login.user_logged_in = signal_class()
+    monkeypatch.setitem(sys.modules, "flask_login", flask_login)
+    outcome = replayed(lambda: flask_login.user_logged_in.send("app", user="Ann"))
+    assert calls(outcome) == [(EffectKind.LOGIN, "log in()", "")]
 
 
 def test_no_django_backend_sends_mail(tmp_path):
