@@ -65,6 +65,21 @@ def is_flushing(session: Any) -> bool:
     return bool(session._flushing)
 
 
+def classes_in_sets_of_flush() -> list[type]:
+    """Return the classes of the objects' states, of the actions of a flush, and of what it does for a relationship."""
+    return [
+        SQLALCHEMY.get(SQLALCHEMY.module("sqlalchemy.orm.state"), "InstanceState"),
+        _internal_class("sqlalchemy.orm.unitofwork", "PostSortRec"),
+        _internal_class("sqlalchemy.orm.dependency", "DependencyProcessor"),
+    ]
+
+
+def _internal_class(module_name: str, name: str) -> Any:
+    """Return a class whose name begins with an underscore since version 2.1."""
+    module = SQLALCHEMY.module(module_name)
+    return SQLALCHEMY.get(module, name if hasattr(module, name) else f"_{name}")
+
+
 def refreshed_state(execution: Any) -> Any:
     return execution.load_options._refresh_state
 

@@ -12,6 +12,7 @@ from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.adapters.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, load_drivers
+from fencepost.web.adapters.orms.sqlalchemy_order import fix_order_of_flushes
 from fencepost.web.adapters.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
 from fencepost.web.adapters.orms.sqlalchemy_tables import orm_schema_for
 from fencepost.web.adapters.stacks import request_stack
@@ -72,6 +73,7 @@ class SqlAlchemyRedirection:
         self._sessions = InheritedSessions(self._stand_ins)
         self._stand_ins.install()
         self._changes = ChangeSites()
+        fix_order_of_flushes()
         sqlalchemy: Any = importlib.import_module("sqlalchemy")
         sqlalchemy.event.listen(sqlalchemy.engine.Engine, "before_cursor_execute", self._announce_statement)
         for event in ("commit", "rollback"):
