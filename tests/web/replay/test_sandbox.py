@@ -2,12 +2,15 @@
 
 import contextlib
 import ctypes
+import ctypes.util
 import fcntl
 import gc
+import importlib
 import logging
 import mmap
 import multiprocessing
 import os
+import platform
 import shutil
 import socket
 import sqlite3
@@ -15,6 +18,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import uuid
 from pathlib import Path
 from socket import gethostbyname
 
@@ -314,6 +318,53 @@ def test_an_open_pipe_is_neither_written_nor_read(sandboxed):
 )
 def test_a_new_process_is_stopped(sandboxed, precious, start, reason):
     assert sandboxed(lambda: start(precious)).obstacle.startswith(reason)
+
+
+@pytest.fixture
+def late_import(tmp_path, monkeypatch):
+    """Return a function that writes a module, and returns a view that imports it."""
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def write(source):
+        (tmp_path / "printer.py").write_text(source)
+        return lambda: importlib.import_module("printer").RESULT
+
+    return write
+
+
+@pytest.mark.integration
+def test_an_import_finds_the_libraries_that_it_would_in_the_test(sandboxed, late_import):
+    names = ["c", "m", "z", "no-such-library"]
+    view = late_import(f"from ctypes.util import find_library\nRESULT = list(map(find_library, {names}))")
+    outcome = sandboxed(view)
+    assert (outcome.obstacle, outcome.value) == ("", list(map(ctypes.util.find_library, names)))
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(sys.platform != "linux", reason="macOS needs no program for that")
+def test_a_library_is_found_outside_of_the_cache_of_the_loader(sandboxed, tmp_path, monkeypatch):
+    (tmp_path / "libprinter.so").write_text("INPUT(libprinter.so.1)")
+    (tmp_path / "libprinter.so.1").write_bytes(b"\x7fELF")
+    monkeypatch.setenv("LD_LIBRARY_PATH", str(tmp_path))
+    assert sandboxed(lambda: ctypes.util.find_library("printer")).value == str(tmp_path / "libprinter.so.1")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("question", ["platform.platform", "platform.architecture", "uuid.getnode"])
+def test_a_question_about_the_machine_needs_no_program(sandboxed, late_import, monkeypatch, question):
+    monkeypatch.setattr(platform, "_uname_cache", None)
+    monkeypatch.setattr(platform, "_platform_cache", {})
+    monkeypatch.setattr(uuid, "_node", None)
+    monkeypatch.setattr(uuid, "_generate_time_safe", None)  # as without libuuid
+    outcome = sandboxed(late_import(f"import platform, uuid\nRESULT = {question}()"))
+    assert outcome.obstacle == ""
+    assert outcome.value
+
+
+@pytest.mark.integration
+def test_a_mocked_answer_about_the_machine_stays(sandboxed, monkeypatch):
+    monkeypatch.setattr(ctypes.util, "find_library", lambda _: "mocked")
+    assert sandboxed(lambda: ctypes.util.find_library("c")).value == "mocked"
 
 
 @pytest.mark.integration

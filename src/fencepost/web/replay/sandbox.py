@@ -18,6 +18,7 @@ from fencepost.sandbox.permit import Permit
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.replay.hosts import answer_own_name
 from fencepost.web.replay.link import Link
+from fencepost.web.replay.machine import answer_without_programs
 
 
 class ReplaySandbox(Sandbox):
@@ -34,6 +35,7 @@ class ReplaySandbox(Sandbox):
         super().__init__(permit, link.block)
         self._guard_new_sqlite_connections()
         answer_own_name()
+        answer_without_programs()
 
     def _guard_new_sqlite_connections(self) -> None:
         """A database in memory is allowed, but it could attach a real one."""
