@@ -368,6 +368,12 @@ def test_a_mocked_answer_about_the_machine_stays(sandboxed, monkeypatch):
 
 
 @pytest.mark.integration
+def test_any_other_program_of_an_import_is_stopped_and_names_the_module(sandboxed, late_import, precious):
+    view = late_import(f"import subprocess\nsubprocess.run(['rm', '{precious}'])")
+    assert sandboxed(view).obstacle.startswith("starts the program rm while it imports printer (")
+
+
+@pytest.mark.integration
 def test_a_signal_is_stopped(sandboxed):
     with subprocess.Popen([sys.executable, "-Sc", "input()"], stdin=subprocess.PIPE) as process:
         assert sandboxed(lambda: os.kill(process.pid, 9)).obstacle.startswith("sends a signal to another process")

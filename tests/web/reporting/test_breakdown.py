@@ -7,6 +7,7 @@ import pytest
 from fencepost.web.data.obstacles import (
     Aborted,
     Blocked,
+    BlockedImport,
     InternalFailure,
     Mismatch,
     NotExamined,
@@ -44,6 +45,12 @@ def test_findings_are_shown_but_do_not_decide_the_status():
     assert first_line(report).startswith("error: 2 of 3 writing endpoints")
     assert "error[lost-update]" in text_of(report)
     assert report.status.exit_status == 2
+
+
+def test_the_help_for_a_blocked_import_is_to_import_earlier():
+    report = report_of(results_of(endpoints={"PUT /a": examined(BlockedImport("starts the program git"))}))
+    assert f"starts a program; {BlockedImport.remedy}" in text_of(report)
+    assert "fencepost_effects" not in text_of(report)
 
 
 def test_one_cause_may_have_many_texts():

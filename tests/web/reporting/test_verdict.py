@@ -25,6 +25,7 @@ STATUSES = {
     obstacles.NotExamined: (2, 0, 0, 2),
     obstacles.Unstaged: (2, 0, 0, 2),
     obstacles.Blocked: (2, 0, 0, 2),
+    obstacles.BlockedImport: (2, 0, 0, 2),
     obstacles.Mismatch: (2, 0, 0, 0),
     obstacles.FailsAlone: (2, 2, 0, 0),
     obstacles.UnsupportedStack: (2, 2, 0, 2),

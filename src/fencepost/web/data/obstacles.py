@@ -79,6 +79,12 @@ class Blocked(NotExamined):
     remedy = "mock that call in the test, or list its function in the ini option fencepost_effects"
 
 
+class BlockedImport(Blocked):
+    """The sandbox has stopped a module that the request is the first to import."""
+
+    remedy = "import that module at the top of the test's file, so that no replay has to"
+
+
 class UnsupportedStack(NotExamined):
     """Fencepost cannot examine any request of this kind, so the run must not pass."""
 

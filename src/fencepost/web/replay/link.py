@@ -2,6 +2,7 @@
 
 import contextlib
 import threading
+import traceback
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from posix import _exit, closerange  # tests may replace those of `os`
@@ -13,12 +14,14 @@ from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.sandbox.tripwires import Tripwire
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.obstacles import Blocked, NotExamined, UnsupportedStack
+from fencepost.web.data.obstacles import Blocked, BlockedImport, NotExamined, UnsupportedStack
 from fencepost.web.data.project import PROJECT_DIRECTORY
 from fencepost.web.data.units import Message
 from fencepost.web.replay.messages import Crash, InjectedError, Keeping, Retrying, Taking
 
 MAX_DESCRIPTOR = 4096
+
+_IMPORT_SYSTEM = "<frozen importlib._bootstrap>"
 
 
 class Link:
@@ -68,6 +71,8 @@ class Link:
 
     def block(self, action: str) -> NoReturn:
         """End the replay before it does harm."""
+        if module := _module_being_imported():
+            self.give_up(f"{action} while it imports {module}", BlockedImport)
         self.give_up(action, Blocked)
 
     def give_up(self, reason: str, kind: type[NotExamined] = NotExamined) -> NoReturn:
@@ -111,3 +116,13 @@ class RelayedBroker:
 
     def wait_for_retry(self, messages: Sequence[Message], *, is_delayed: bool) -> None:
         self.link.ask(Retrying(messages, is_delayed))
+
+
+def _module_being_imported() -> str | None:
+    """Return the name of the outermost module whose import is under way, if there is one."""
+    name = None
+    for frame, _ in traceback.walk_stack(None):
+        caller = frame.f_back
+        if frame.f_code.co_name == "<module>" and caller and caller.f_code.co_filename == _IMPORT_SYSTEM:
+            name = frame.f_globals.get("__name__")
+    return name

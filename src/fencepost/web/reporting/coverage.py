@@ -6,7 +6,6 @@ from dataclasses import dataclass
 
 from fencepost.base.text import counted, listed
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results
 from fencepost.web.data.rules import Rule
 
@@ -114,13 +113,8 @@ def _describe_depth(exploration: Exploration) -> str:
     return "between reads and writes" if exploration.covers_windows else "in part"
 
 
-def by_obstacle(endpoints: Mapping[str, EndpointResult], kind: type[NotExamined] = NotExamined) -> dict[str, list[str]]:
-    return _by_reason(
-        (str(obstacle), name)
-        for name, endpoint in endpoints.items()
-        for obstacle in endpoint.obstacles
-        if isinstance(obstacle, kind)
-    )
+def by_obstacle(endpoints: Mapping[str, EndpointResult]) -> dict[str, list[str]]:
+    return _by_reason((str(obstacle), name) for name, endpoint in endpoints.items() for obstacle in endpoint.obstacles)
 
 
 def _by_skip(endpoints: Mapping[str, EndpointResult], competition: Competition) -> dict[str, list[str]]:

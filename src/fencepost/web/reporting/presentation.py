@@ -9,7 +9,7 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import Blocked
 from fencepost.web.data.results import Competition, Fix, Pairs
 from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
-from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
+from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason
 from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_trials
 from fencepost.web.reporting.report import Report, abridged
 
@@ -64,9 +64,13 @@ def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
 
 
 def advice_on_obstacles(report: Report) -> str:
-    if not by_obstacle(report.results.endpoints, Blocked):
+    obstacles = [obstacle for endpoint in report.results.endpoints.values() for obstacle in endpoint.obstacles]
+    remedies = sorted({obstacle.remedy for obstacle in obstacles if isinstance(obstacle, Blocked)})
+    if not remedies:
         return ""
-    return f"a replay is stopped before it writes a real file, uses the network or starts a program; {Blocked.remedy}"
+    return "; ".join(
+        ["a replay is stopped before it writes a real file, uses the network or starts a program", *remedies]
+    )
 
 
 def dismissals_of(report: Report) -> EndpointsByReason:
