@@ -50,6 +50,13 @@ def forget_connections(handler: Any) -> object:
     return inherited
 
 
+def forget_postgis_types() -> None:
+    """Make the next connection look up the ids of PostGIS's types again. They differ from one database to another."""
+    if postgis := sys.modules.get("django.contrib.gis.db.backends.postgis.base"):
+        for by_alias in DJANGO.get(postgis.DatabaseWrapper, "_type_infos").values():
+            by_alias.clear()
+
+
 def existing_connection(handler: Any, alias: str) -> Any:
     """Return the connection with this alias, or None rather than create one."""
     return getattr(DJANGO.get(handler, "_connections"), alias, None)

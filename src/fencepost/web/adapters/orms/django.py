@@ -20,6 +20,8 @@ from fencepost.web.data.schemas import OrmSchema
 MODULE = "django.db.backends.utils"
 ALIAS = "default"
 
+_POSTGRESQL_ENGINE = "django.db.backends.postgresql"
+_POSTGIS_ENGINE = "django.contrib.gis.db.backends.postgis"
 _PORTABLE_OPTIONS = ("isolation_level", "server_side_binding")
 
 
@@ -80,11 +82,13 @@ class DjangoRedirection:
         self._before_statement = before_statement
         self._has_missed_copy = False
         connections = django_module("db").connections
+        engine = _engine_for(connections[ALIAS])
+        django_private.forget_postgis_types()
         # A connection that is garbage-collected would be closed.
         self._inherited = django_private.forget_connections(connections)
         databases = dict(connections.settings)
         for alias in databases:
-            connections.settings[alias] = _redirected(alias, databases, address, settings)
+            connections.settings[alias] = _redirected(alias, databases, engine, address, settings)
 
         for name, value in {"DEBUG_PROPAGATE_EXCEPTIONS": False, **settings}.items():
             if name not in (*DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL):
@@ -147,8 +151,14 @@ def _other_database(alias: str) -> UnsupportedStack:
     return UnsupportedStack(f"uses the database {alias!r}; only the default database and its replicas are supported")
 
 
+def _engine_for(connection: Any) -> str:
+    """Return Django's own engine that can stand in for that of the tests. GeoDjango's fields need that of PostGIS."""
+    uses_postgis = connection.vendor == "postgresql" and connection.features.gis_enabled
+    return _POSTGIS_ENGINE if uses_postgis else _POSTGRESQL_ENGINE
+
+
 def _redirected(
-    alias: str, databases: Mapping[str, dict[str, Any]], address: Address, settings: Mapping[str, object]
+    alias: str, databases: Mapping[str, dict[str, Any]], engine: str, address: Address, settings: Mapping[str, object]
 ) -> dict[str, Any]:
     """Return the settings of a database for replays. A replica is read without any lag."""
     database = databases[alias]
@@ -161,7 +171,7 @@ def _redirected(
         levels = django_module("db.backends.postgresql.psycopg_any").IsolationLevel
         options["isolation_level"] = levels[str(level).replace(" ", "_")]
     redirected = database | {
-        "ENGINE": "django.db.backends.postgresql",
+        "ENGINE": engine,
         "HOST": address.host,
         "PORT": address.port,
         "USER": address.user,

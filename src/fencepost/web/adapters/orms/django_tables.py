@@ -72,6 +72,8 @@ def _migrate(connection: Any, schema: Schema) -> OrmSchema:
     extensions = Extensions(connection)
     with connection.execute_wrapper(extensions):
         extensions.create_those_of(schema)
+        django_private.forget_postgis_types()  # a data migration needs those that exist only now
+        connection.close()
         orm_schema = _run_migrations(connection)
     orm_schema.caveats += extensions.caveats
     return orm_schema
