@@ -68,7 +68,7 @@ class Calibration:
             for _ in range(STEADY_RUNS - 1):
                 later = self._executor.observe_serially(order, checks=False)
                 if divergence := _divergence(first, later):
-                    raise not_repeated(f"as {describe_order(order)}, {divergence}", first.execution, later.execution)
+                    raise not_repeated(divergence, first.execution, later.execution, order=order)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
@@ -88,8 +88,8 @@ class Calibration:
             divergence = _divergence(earlier, later)
             if divergence is None and (warm_ups or _outline(earlier) == _outline(later)):
                 return earlier, later
-            if warm_ups == MAX_WARM_UPS:
-                raise not_repeated(f"as {describe_order(order)}, {divergence}", earlier.execution, later.execution)
+            if divergence is not None and warm_ups == MAX_WARM_UPS:
+                raise not_repeated(divergence, earlier.execution, later.execution, order=order)
             earlier = self._executor.observe_serially(order)
             warm_ups += 1
             self._has_diverged = True
@@ -112,12 +112,13 @@ class Calibration:
         raise Inconclusive(f"actor {name} never reached the database: {CONNECTION_HELP}")
 
 
-def not_repeated(detail: str, *executions: Execution) -> Inconclusive:
+def not_repeated(divergence: Diverged, *executions: Execution, order: Order | None = None) -> Inconclusive:
     """Return the error for a divergence, with the advice that fits the executions in which it showed."""
     advice = REPETITION_HELP
     if actors := _unordered_actors(executions):
         advice = f"actor {ACTOR_NAMES[min(actors)]} sends its statements in a changing order: {ORDER_HELP}"
-    return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {advice}")
+    detail = f"as {describe_order(order)}, {divergence}" if order else str(divergence)
+    return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {advice}", divergence.requests)
 
 
 def _unordered_actors(executions: Sequence[Execution]) -> set[int]:
@@ -132,13 +133,13 @@ def _unordered_actors(executions: Sequence[Execution]) -> set[int]:
     return actors
 
 
-def _divergence(one: Observation, other: Observation) -> str | None:
+def _divergence(one: Observation, other: Observation) -> Diverged | None:
     """Return how the steps of two executions differ, if they do."""
     try:
         require_repeated(one.execution.steps, other.execution.steps)
         require_repeated(other.execution.steps, one.execution.steps)
     except Diverged as error:
-        return str(error)
+        return error
     return None
 
 

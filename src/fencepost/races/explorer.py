@@ -84,7 +84,7 @@ class _Explorer:
                 return self._search([] if restarts else serial, list(calibration.warnings()))
             except Diverged as error:
                 if restarts == MAX_RESTARTS:
-                    raise not_repeated(str(error), self._executor.latest.execution) from None
+                    raise not_repeated(error, self._executor.latest.execution) from None
             restarts += 1
             calibration.require_steady()
 

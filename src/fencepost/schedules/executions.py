@@ -166,6 +166,11 @@ class Inconclusive(Exception):
 class Diverged(Inconclusive):
     """The same schedule has led to different steps, so the actors are not deterministic."""
 
+    def __init__(self, message: str, requests: tuple[Request | None, Request | None] | None = None) -> None:
+        super().__init__(message)
+        self.requests = requests
+        """Those of the first two steps that differ, if they are known. None stands for a step that made none."""
+
 
 class Stalled(Inconclusive):
     """An actor has made no progress within the time limit. It may hang, or the machine may be overloaded."""

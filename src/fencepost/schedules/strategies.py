@@ -55,7 +55,8 @@ def require_repeated(before: Sequence[Step], now: Sequence[Step]) -> None:
     for index, old in enumerate(before):
         new = now[index] if index < len(now) else None
         if new is None or new.enabled != old.enabled or new.shape != old.shape:
-            raise Diverged(f"the same schedule ran differently at step {index + 1}: {_difference(old, new)}")
+            message = f"the same schedule ran differently at step {index + 1}: {_difference(old, new)}"
+            raise Diverged(message, (old.action.request, new.action.request if new else None))
 
 
 def require_branch(prefix: Sequence[Step], schedule: Schedule, execution: Execution) -> None:

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fencepost.schedules.executions import Stalled
+from fencepost.schedules.executions import Diverged, Request, Stalled
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import JobState
@@ -92,6 +92,32 @@ def test_replays_that_do_less_than_their_tests(project):
     (obstacle,) = outcome.obstacles("POST /sell")
     assert obstacle.startswith("starts the program /bin/true")
     assert outcome.symptoms() == {"POST /sell": {"accepted-twice"}}
+
+
+@pytest.mark.integration
+def test_a_replay_that_varies_shows_the_two_statements_without_values(project):
+    outcome = project("django_hazards").run("test_moods.py")
+    (obstacle,) = outcome.obstacles("POST /waver")
+    assert obstacle.startswith("behaves differently each time that it is replayed (once `SELECT ")
+    assert "FROM visits_item WHERE name = ? LIMIT ?`" in obstacle
+    assert "FROM visits_shelf WHERE load = ? LIMIT ?`" in obstacle
+    assert obstacle in " ".join(outcome.summary.split())
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("INSERT INTO pin VALUES ('it''s', E'a\\'b', $$c$$, 4711) /* d */", "INSERT INTO pin VALUES (?, ?, ?, ?)"),
+        ("bank.charge(card='4242')", "bank.charge"),
+        ("cache.get 'reset:hunter2'", "cache.get"),
+        ("SET reset:hunter2 1", "SET"),
+    ],
+)
+def test_the_steps_that_differ_have_no_values_and_do_not_make_another_obstacle(text, shown):
+    obstacle = as_obstacle(Diverged("", (Request(text), None)))
+    assert obstacle.detail == f"once `{shown}`, and once nothing"
+    unknown = as_obstacle(Diverged(""))
+    assert (str(obstacle), obstacle.code) == (unknown.text, unknown.code)  # for tried fixes and accepted entries
 
 
 @pytest.mark.slow

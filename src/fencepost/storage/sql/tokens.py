@@ -61,6 +61,19 @@ def token_spans(sql: str, dialect: Dialect) -> Iterator[tuple[int, int]]:
             yield match.span(match.lastgroup)
 
 
+def without_values(sql: str, dialect: Dialect) -> str:
+    """Return the text with a question mark for each literal and parameter, and without its comments."""
+
+    def replacement(match: re.Match[str]) -> str:
+        if match.lastgroup == "comment":
+            return ""
+        if match.lastgroup in ("string", "number", "unknown_value"):
+            return match[0].removesuffix(match[match.lastgroup]) + "?"
+        return match[0]
+
+    return _token_pattern(dialect).sub(replacement, sql)
+
+
 @cache
 def _token_pattern(dialect: Dialect) -> re.Pattern[str]:
     letter = r"(?:[A-Za-z_]|[^\x00-\x7f])"

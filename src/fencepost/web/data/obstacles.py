@@ -24,6 +24,12 @@ class NotExamined(Exception):
     """The name of its kind in the file of accepted findings, which is public."""
     tolerance = Tolerance.IF_EXAMINED
     remedy = "remove that obstacle, or deselect the tests that have it"
+    detail = ""
+    """What the reports add to the message. It may vary between runs, so obstacles are compared without it."""
+
+    @property
+    def text(self) -> str:
+        return f"{self} ({self.detail})" if self.detail else str(self)
 
 
 class Unsuitable(NotExamined):

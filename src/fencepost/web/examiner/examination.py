@@ -24,6 +24,7 @@ from fencepost.web.data.rules import Rule
 from fencepost.web.data.trials import Conduct
 from fencepost.web.data.units import Retry
 from fencepost.web.examiner.conduct import note_conduct
+from fencepost.web.examiner.divergence import obstacle_for
 from fencepost.web.examiner.notes import HarmfulT, Note, is_open
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
@@ -322,7 +323,7 @@ def as_obstacle(error: Exception) -> NotExamined:
         case NotExamined():
             return error
         case Diverged():
-            return NotExamined("behaves differently each time that it is replayed")
+            return obstacle_for(error)
         case Stalled():
             return Aborted(f"makes no progress for {STALL_TIMEOUT_S:g} s when it is replayed")
         case Inconclusive() | ConfigError():

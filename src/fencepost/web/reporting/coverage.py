@@ -114,7 +114,7 @@ def _describe_depth(exploration: Exploration) -> str:
 
 
 def by_obstacle(endpoints: Mapping[str, EndpointResult]) -> dict[str, list[str]]:
-    return _by_reason((str(obstacle), name) for name, endpoint in endpoints.items() for obstacle in endpoint.obstacles)
+    return _by_reason((obstacle.text, name) for name, endpoint in endpoints.items() for obstacle in endpoint.obstacles)
 
 
 def _by_skip(endpoints: Mapping[str, EndpointResult], competition: Competition) -> dict[str, list[str]]:

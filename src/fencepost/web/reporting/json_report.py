@@ -181,7 +181,7 @@ def _endpoint(endpoint: EndpointResult) -> dict[str, Any]:
         "writing_requests": endpoint.writing_requests,
         "examined_requests": endpoint.examined_requests,
         "explorations": [_exploration(each) for each in endpoint.explorations],
-        "obstacles": [one_line(str(obstacle)) for obstacle in endpoint.obstacles],
+        "obstacles": [one_line(obstacle.text) for obstacle in endpoint.obstacles],
     }
 
 

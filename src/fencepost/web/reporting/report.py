@@ -211,7 +211,7 @@ class Report:
 
     def _describe_blocked(self) -> Iterator[str]:
         blocked = self.verdict.blocked
-        kinds = {str(obstacle): type(obstacle) for endpoint in blocked.values() for obstacle in endpoint.obstacles}
+        kinds = {obstacle.text: type(obstacle) for endpoint in blocked.values() for obstacle in endpoint.obstacles}
         for obstacle, names in by_obstacle(blocked).items():
             kind = kinds[obstacle]
             if self.breakdown and kind is self.breakdown.kind:
