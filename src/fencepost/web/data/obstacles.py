@@ -74,7 +74,7 @@ class FailsAlone(Mismatch):
     tolerance = Tolerance.IF_ACCEPTED
     remedy = (
         "fix that, or set the ini option fencepost_sqlite_only if production uses SQLite; "
-        "if it concerns state outside of the database, such as a search index, mock that or accept the endpoint"
+        "if it concerns state outside of the database, such as a search index, mock that"
     )
 
 
@@ -82,7 +82,10 @@ class Blocked(NotExamined):
     """The sandbox has stopped a replay from reaching something other than the copy."""
 
     code = "blocked"
-    remedy = "mock that call in the test, or list its function in the ini option fencepost_effects"
+    remedy = (
+        "mock that call in the test, or give it a Python function of its own, "
+        "and list that in the ini option fencepost_effects"
+    )
 
 
 class BlockedImport(Blocked):
@@ -115,7 +118,7 @@ class Aborted(NotExamined):
 
     code = "aborted"
     tolerance = Tolerance.IF_ACCEPTED
-    remedy = "if the machine is overloaded, lower --fencepost-processes"
+    remedy = "if the machine is overloaded, try --fencepost-processes=1"
 
 
 class InternalFailure(NotExamined):

@@ -52,7 +52,10 @@ class Rule(Enum):
     LOWERED = Rank.NOTE, "fencepost_notes lists the symptom"
     UNCONFIRMED = Rank.NOTE, "the schedule does not do the same harm when it is run again"
 
-    MOCKED_EFFECT = Rank.NOTE, "a mock is only named like an effect; if it is one, list it in fencepost_effects"
+    MOCKED_EFFECT = (
+        Rank.NOTE,
+        "a mock is only named like an effect; if it is one, list its Python function in fencepost_effects",
+    )
     SHARED_KEY = Rank.NOTE, "each user holds a lock, and the race assumes that two users can send the same new key"
     ARRANGEMENT = Rank.NOTE, "the test seems to call the function only to prepare its rows"
     CALLER = Rank.NOTE, "a caller of the function makes the same writes, and may protect them or is excluded"

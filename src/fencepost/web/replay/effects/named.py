@@ -34,6 +34,6 @@ def _resolve(path: str) -> object:
     if not is_mock(function) and type(function) is not FunctionType:
         raise UnsupportedStack(
             f"needs {path} of fencepost_effects, which is not a function or method written in Python;"
-            " name the function that calls it"
+            " give the call a Python function of its own, and name that"
         )
     return function
