@@ -29,6 +29,7 @@ from fencepost.web.data.schemas import THE_COPY, OrmSchema, TableName, missing_e
 from fencepost.web.execution.database.copies import Copies, literal_for
 from fencepost.web.execution.replayer import Workspace
 from fencepost.web.recording.snapshots import take_snapshot
+from fencepost.web.scenarios.rivals.rows import RowGraph
 
 
 @pytest.fixture(scope="module")
@@ -415,6 +416,21 @@ def test_the_extensions_of_the_test_database_are_created_or_else_reported(server
         copy = copy_of(take_snapshot(connection.connection, "postgresql"))
     assert copy.query("INSERT INTO badge DEFAULT VALUES RETURNING uuid_extract_version(id)") == [(4,)]
     assert [caveat for caveat in copy.caveats if "extension" in caveat] == [missing_extension("no_such_one")]
+
+
+def test_the_rows_of_a_seed_can_be_loaded_although_an_extension_has_a_table(server, copy_of):
+    def migrate(address):
+        with engine_for(server, address.database).begin() as connection:
+            connection.exec_driver_sql("""
+                CREATE EXTENSION isn; CREATE TABLE spatial_ref_sys AS SELECT 4326 AS srid;
+                ALTER EXTENSION isn ADD TABLE spatial_ref_sys""")
+        return OrmSchema()
+
+    copy = copy_of(sqlite_snapshot("CREATE TABLE park (name TEXT); INSERT INTO park VALUES ('north')"), migrate)
+    with copy.database.seed() as seed:
+        tables = RowGraph(seed.catalog.tables, seed.contents).as_tables()
+    copy.load(tables)
+    assert copy.query("SELECT name, srid FROM park, spatial_ref_sys") == [("north", 4326)]
 
 
 def test_a_server_without_icu_is_named_as_the_reason_for_a_failed_migration(server, copy_of):

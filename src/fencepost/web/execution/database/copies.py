@@ -55,6 +55,11 @@ WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace IN ({USER_SC
   AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
   AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')"""
 
+_TABLES_OF_EXTENSIONS = """
+SELECT nspname::text, relname::text
+FROM pg_depend JOIN pg_class c ON classid = 'pg_class'::regclass AND objid = c.oid
+JOIN pg_namespace n ON n.oid = relnamespace WHERE deptype = 'e' AND relkind IN ('r', 'p')"""
+
 _FOREIGN_KEY_CHECKS = """
 SELECT nspname::text, relname::text, tgrelid::regclass::text, tgname::text
 FROM pg_trigger JOIN pg_class c ON c.oid = tgconstrrelid JOIN pg_namespace n ON n.oid = relnamespace
@@ -198,6 +203,8 @@ class Copy:
         self._keys = table_keys(columns)
         self._names = {key: table.sql for table, key in self._keys.items()}
         self._columns = {key: columns[table] for table, key in self._keys.items()}
+        self._of_extensions = set(table_keys(TableName(*row) for row in client.query(_TABLES_OF_EXTENSIONS)).values())
+        """Tables such as PostGIS's ``spatial_ref_sys``. They keep their rows, although scenarios pass those on."""
         self._optional_checks: dict[str, list[tuple[str, str]]] = {}
         """The tables and the triggers that check references to a table."""
         self._loaded: dict[str, TableRows] = {}
@@ -228,7 +235,8 @@ class Copy:
 
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
-        if unknown := sorted(name for name, table in tables.items() if table.rows and name not in self._columns):
+        known = self._columns.keys() | self._of_extensions
+        if unknown := sorted(name for name, table in tables.items() if table.rows and name not in known):
             raise Mismatch(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
         truncated = self._with_dependents(self._bloated_tables())
