@@ -1,7 +1,9 @@
 """The hooks of each process that runs tests. Whatever happens to the service, the tests keep their own results."""
 
 import contextlib
-from collections.abc import Callable, Generator, Sequence
+import fcntl
+import posix  # tests may replace the functions of `os`
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 
 import pytest
@@ -99,7 +101,8 @@ class RecordingHooks:
                 self._discard_candidates()  # no pair will need them
             else:
                 candidates = recorder.take_candidates()
-                submit_new(candidates, refusals, service, has_pool=has_pool, is_affected=is_affected)
+                with self._taking_turn() if candidates else contextlib.nullcontext():
+                    submit_new(candidates, refusals, service, has_pool=has_pool, is_affected=is_affected)
         finally:
             for reader in readers:
                 reader.checkpoint.close()
@@ -113,6 +116,20 @@ class RecordingHooks:
             recorder.results = Results()
         if candidates:
             self._wait_for_room()
+
+    @contextlib.contextmanager
+    def _taking_turn(self) -> Iterator[None]:
+        """Keep the other workers of pytest-xdist from submitting.
+
+        A worker asks what is known, and then submits. If two did that at once for the same lines, each would take its
+        request for the first, and neither would submit its own as another payload.
+        """
+        lock = posix.open(f"{self._path}.lock", posix.O_RDONLY | posix.O_CREAT, 0o600)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
+        finally:
+            posix.close(lock)
 
     def _wait_in_silence(self) -> None:
         while self._service is not None and not self._service.ask(Await(Goal.ROOM, SILENT_WAIT_S)).may_go_on:
