@@ -15,7 +15,7 @@ from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
 from fencepost.web.data.units import Ending, Words
 from fencepost.web.execution.actors import ActorPart, ActorResult
-from fencepost.web.execution.changes import Changes, distance, without_times
+from fencepost.web.execution.changes import Changes, ChangeType, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
 
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
@@ -171,6 +171,18 @@ class Baseline:
 
     def accepts_too_many(self, run: RequestRun) -> bool:
         return all(self.accepted(run)) and self.refuses_second
+
+    @property
+    def is_for_siblings(self) -> bool:
+        """Whether each request changes or deletes a row that the other one does not, in the same table.
+
+        If a serial run refuses the second of those, a rule spans the rows, as that a team must keep one admin.
+        """
+        ours, theirs = (
+            {(each.table, each.row) for each in without_times(run.changes) if each.verb is not ChangeType.INSERT}
+            for run in self.alone
+        )
+        return not {table for table, _ in ours - theirs}.isdisjoint(table for table, _ in theirs - ours)
 
     def nearest(self, changes: Changes) -> RequestRun:
         return min(self.serial, key=lambda run: distance(run.changes, changes))

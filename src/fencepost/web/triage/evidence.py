@@ -151,23 +151,11 @@ def _both_are_granted(race: RequestRun, baseline: Baseline, scenario: Scenario) 
     """Return whether two accepted requests have gained something other than a row. A mere deletion is no gain."""
     verbs = [{change.verb for change in run.changes} for run in baseline.alone]
     only_deletes = any(ChangeType.DELETE in each and ChangeType.UPDATE not in each for each in verbs)
-    if _are_for_siblings(baseline):
+    if baseline.is_for_siblings:
         return True
     if only_deletes and scenario is not Scenario.DOUBLE_SUBMIT and race.logins <= baseline.serial[0].logins:
         return _admits_twice(race, baseline)
     return (bool(race.changes) and gains_beyond_rows(race, baseline, scenario)) or _admits_twice(race, baseline)
-
-
-def _are_for_siblings(baseline: Baseline) -> bool:
-    """Return whether each request changes or deletes a row that the other one does not, in the same table.
-
-    If a serial run refuses the second of those, a rule spans the rows, as that a team must keep one admin.
-    """
-    ours, theirs = (
-        {(each.table, each.row) for each in without_times(run.changes) if each.verb is not ChangeType.INSERT}
-        for run in baseline.alone
-    )
-    return not {table for table, _ in ours - theirs}.isdisjoint(table for table, _ in theirs - ours)
 
 
 def _admits_twice(race: RequestRun, baseline: Baseline) -> bool:

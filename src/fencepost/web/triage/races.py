@@ -53,6 +53,7 @@ def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Harm | N
         return harm.shown_by(proof_of_race(harm, race, baseline, scenario))
 
     found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
+    found.append(_unannounced_skew(race, baseline))
     harm = worst(map(proven, [*found, *_compare_rows(race, baseline, scenario)]))
     if not baseline.accepts_too_many(race):
         return harm
@@ -153,6 +154,18 @@ def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
     gained = tables_of(without_times(extra)) | (written & race.testbed.contended)
     subject = first_written(race, gained or written)
     return Harm(Symptom.ACCEPTED_TWICE, subject, extra, missing, former_subject=first_written(race, written))
+
+
+def _unannounced_skew(race: RequestRun, baseline: Baseline) -> Harm | None:
+    """Return the harm of two requests that both change their row, although the second of a serial run leaves its own.
+
+    A view may redirect to the same page whether or not it has refused, and tell that only in a flash message.
+    """
+    if baseline.refuses_second or not baseline.is_for_siblings:
+        return None
+    ours, theirs = (without_times(run.changes) for run in baseline.alone)
+    allows_only_first = [without_times(run.changes) for run in baseline.serial] == [ours, theirs]
+    return _gained_twice(race, baseline) if allows_only_first and without_times(race.changes) == ours + theirs else None
 
 
 def _claimed_twice(race: RequestRun, baseline: Baseline) -> Harm | None:

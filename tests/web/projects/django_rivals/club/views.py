@@ -57,11 +57,10 @@ def issue(request, pk):
 
 def approve(request, pk):
     application = Application.objects.select_for_update().get(pk=pk)
-    if Application.objects.filter(club=application.club, is_approved=True).count() >= application.club.places:
-        return HttpResponse(status=409)
-    application.is_approved = True
-    application.save()
-    return HttpResponse()
+    if Application.objects.filter(club=application.club, is_approved=True).count() < application.club.places:
+        application.is_approved = True
+        application.save()
+    return HttpResponse()  # a flash message would say which it was
 
 
 def set_status(request, pk):
