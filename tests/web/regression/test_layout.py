@@ -16,6 +16,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.explanation.regression_tests import writer
 from fencepost.web.explanation.regression_tests.probes import Probe
 from fencepost.web.explanation.regression_tests.source import examination_lines
+from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.triage.harm import Harm
 from tests.web.regression.test_regression_tests import finding
 
@@ -35,7 +36,9 @@ def sources(seed):
     endpoint = either(f"POST /{text()}", f"task {text()}")
     recording = RecordedUnit(endpoint=endpoint, test=text(), code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}))
     parts = [mock.Mock(delay_s=either(0, 3600), **{"replayer.recording": recording}) for _ in "AB"]
-    contention = mock.Mock(twin=either(None, "a twin"), **{"scarcity.name": text()})
+    contention = mock.Mock(
+        rival=either(None, Rival(kind=either(*RivalKind), description="")), **{"scarcity.name": text()}
+    )
     participants = writer.Participants(
         parts, parts[0].replayer, either(None, contention), generator.choice([False, True])
     )

@@ -1,5 +1,7 @@
 """A request races a different request to its own endpoint: one that a test has sent, or one that is made up."""
 
+import subprocess
+
 import pytest
 
 MADE_UP = ("test_made_up.py", "--fencepost-pairs=0")
@@ -98,3 +100,13 @@ def test_the_regression_test_of_each_made_up_rival_goes_from_red_to_green(projec
         [("club/views.py", 'in json.loads(request.body)["rackets"]', 'in sorted(json.loads(request.body)["rackets"])')]
     )
     assert club.run_regression_tests() == ([], 6)
+
+
+@pytest.mark.slow
+def test_a_tried_fix_must_also_hold_for_another_row(project):
+    club = project("django_rivals")
+    club.edit([("club/views.py", "Invoice.objects.select_for_update().get(", "Invoice.objects.get(")])
+    outcome = club.run("test_made_up.py::test_issue", "--fencepost-try-fixes")
+    assert errors(outcome) == {"issue": {("accepted-twice", "double_submit"), ("lost-update", "two rows")}}
+    subprocess.run(["patch", "-p1", "--input=results/fixes.diff"], cwd=club.directory, check=True)  # noqa: S607
+    assert club.run("test_made_up.py::test_issue").exit_status == 0

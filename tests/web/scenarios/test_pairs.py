@@ -84,7 +84,9 @@ class Checkpoint:
 
 
 def member_with(endpoint, footprint, *, is_partner=False, memory_bytes=0):
-    recording = SimpleNamespace(endpoint=endpoint, test=endpoint, is_partner=is_partner, is_discovered=False)
+    recording = SimpleNamespace(
+        endpoint=endpoint, test=endpoint, is_partner=is_partner, is_discovered=False, is_refused=False
+    )
     return Member(recording, Checkpoint(), memory_bytes, is_other_payload=False, footprint=footprint)
 
 
@@ -179,9 +181,9 @@ def test_a_bug_of_fencepost_is_not_taken_for_rows_that_do_not_fit():
     def failing_with(obstacle):
         return SimpleNamespace(run=mock.Mock(side_effect=obstacle), recover=lambda _parts: None)
 
-    assert not _works_alone(failing_with(Blocked("connects to a server")), None)
+    assert not _works_alone(failing_with(Blocked("connects to a server")), None, None)
     with pytest.raises(InternalFailure):
-        _works_alone(failing_with(InternalFailure("has hit a bug")), None)
+        _works_alone(failing_with(InternalFailure("has hit a bug")), None, None)
 
 
 @pytest.mark.unit

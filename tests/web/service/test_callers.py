@@ -100,5 +100,5 @@ def test_a_function_that_no_edit_affects_is_no_partner(is_discovered):
     recording = RecordedUnit(endpoint="f", test="t", code="", orm=None, snapshot=None, is_discovered=is_discovered)
     candidate = Candidate(recording, frozenset("w"), RequestTrace(), mock.Mock(), is_set_up=False, is_repeat=False)
     service = mock.Mock(**{"ask.side_effect": lambda message, *_: isinstance(message, IsWanted)})
-    submit_new([candidate], service, with_surveys=False, is_affected=False)
+    submit_new([candidate], [], service, has_pool=False, is_affected=False)
     assert any(isinstance(call.args[0], Job) for call in service.ask.call_args_list) is not is_discovered

@@ -35,7 +35,7 @@ from fencepost.web.data.footprints import (
 )
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, pair_of
-from fencepost.web.service.rivalries import contested_column
+from fencepost.web.service.rivalries import asks_for_something_else, contested_column
 
 MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
@@ -116,8 +116,7 @@ class Pool:
             ours, theirs = first.recording, second.recording
             assert first.footprint is not None  # see `add`
             assert second.footprint is not None
-            is_other_request = ours.endpoint == theirs.endpoint and ours.typed_words != theirs.typed_words
-            if not is_other_request or (ours.is_partner and theirs.is_partner):
+            if not asks_for_something_else(ours, theirs) or (ours.is_partner and theirs.is_partner):
                 continue
             if column := contested_column(first.footprint, theirs, second.footprint):
                 yield (first, second), column

@@ -5,9 +5,22 @@ One ``PATCH`` ships an order, and another cancels it. Their footprints are equal
 
 from fencepost.web.data.footprints import Column, Footprint, Transition
 from fencepost.web.data.recordings import RecordedUnit, Value
+from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.changes import NULL, TIME
 
 _AS_IN_SQLITE = {"t": "1", "f": "0"}
+
+
+def asks_for_something_else(one: RecordedUnit, other: RecordedUnit) -> bool:
+    """Return whether two requests go to one endpoint, and differ in more than the ids in their paths.
+
+    That holds for ``/orders/1/ship`` and ``/orders/2/cancel``, but not for ``/orders/1/ship`` and ``/orders/2/ship``.
+    """
+
+    def inputs(recording: RecordedUnit) -> Words:
+        return recording.typed_words | {word for word in words_in(recording.url_path) if word.isalpha()}
+
+    return one.endpoint == other.endpoint and inputs(one) != inputs(other)
 
 
 def contested_column(accepted: Footprint, other: RecordedUnit, theirs: Footprint) -> Column | None:
