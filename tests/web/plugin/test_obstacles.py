@@ -70,7 +70,7 @@ def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path
     monkeypatch.setattr(Workspace, "copy_for", lambda *_: SimpleNamespace(caveats=[]))
     monkeypatch.setattr(Workspace, "prepare", lambda *_: None)
 
-    def refuse(*_):
+    def refuse(*_, **__):
         raise Unstaged("they do not use the same rows")
 
     monkeypatch.setattr(Examination, "examine_pair", refuse)

@@ -19,25 +19,29 @@ def errors(outcome):
 
 
 @pytest.mark.integration
-def test_a_made_up_rival_shows_what_a_double_submit_cannot(project):
-    outcome = project("django_rivals").run(*MADE_UP, "-v")
+def test_a_request_for_another_row_shows_write_skew(project):
+    outcome = project("django_rivals").run(*MADE_UP, "-k", "not test_enter and not test_lend")
     assert errors(outcome) == {
         "demote": {("accepted-twice", "two rows")},
         "expel": {("accepted-twice", "two rows")},
         "issue": {("lost-update", "two rows")},
         "approve": {("accepted-twice", "two rows with club_club.places set to 1")},
+    }
+    assert "for another row of club_member; the other rows like these two were removed\n" in outcome.summary
+    assert "note: B is the test's request, for a copy of its row of club_invoice\n" in outcome.summary
+
+
+@pytest.mark.integration
+def test_a_key_hides_no_limit_a_limit_need_not_refuse_and_a_list_may_deadlock(project):
+    outcome = project("django_rivals").run(*MADE_UP, "-k", "test_enter or test_lend")
+    assert errors(outcome) == {
         "enter": {("accepted-twice", "two keys with club_club.places set to 1")},
         "enter_or_pay": {("not-serializable", "one user with club_entry as after 6 earlier requests")},
         "enter_or_wait": {("not-serializable", "one user with club_club.places set to 1")},
         "lend": {("server-error", "two orders of a list")},
     }
-    for made_up in [
-        "for another row of club_member; the other rows like these two were removed",
-        "for a copy of its row of club_invoice",
-        "with a new value for club_entry.key",
-        "with its list reversed",
-    ]:
-        assert f"note: B is the test's request, {made_up}\n" in outcome.summary
+    assert "note: B is the test's request, with a new value for club_entry.key\n" in outcome.summary
+    assert "note: B is the test's request, with its list reversed\n" in outcome.summary
     assert outcome.report["skipped"]["rival"] == {
         "the key that stops a second request is not one that the client sends": ["POST /right_enter_once/<int:pk>"]
     }

@@ -35,7 +35,7 @@ def test_what_a_view_does_decides_the_rank(project):
         "POST /count_scan": ("lost-update", "harm"),
         "POST /discard": ("accepted-twice", "no-evidence"),
         "POST /record_in_log": ("not-serializable", "log"),
-        "POST /record_in_trail": ("not-serializable", "no-evidence"),
+        "POST /record_in_trail": ("not-serializable", "harm"),
         "POST /reserve": ("accepted-twice", "harm"),
         "POST /scan_json": ("accepted-twice", "harm"),
         "POST /scan_page": ("accepted-twice", "harm"),

@@ -87,7 +87,7 @@ def guess_scarcities(rows: RowGraph, usage: Usage, private: Collection[TableRow]
     remainders = [_remainder(step) for step in steps if 0 < step.after < step.before]
     totals = [_Total(step.row, step.after, step.measure) for step in steps if step.after > step.before]
     totals += _totals_of_children(rows, usage, private)
-    totals += _totals_of_regions(rows, usage, private)
+    totals += _totals_of_updates(rows, usage, private)
     limits = [guess for total in totals for guess in _limits(rows, usage, total)]
     guesses: dict[str, Scarcity] = {}  # of several products in a cart, one is enough
     likeliest = remainders + sorted(limits, key=lambda each: not _LIMIT.search(each.column))
@@ -121,19 +121,16 @@ def _totals_of_children(rows: RowGraph, usage: Usage, private: Collection[TableR
                 yield _Total(parent, total, Measure(table))
 
 
-def _totals_of_regions(rows: RowGraph, usage: Usage, private: Collection[TableRow]) -> Iterator[_Total]:
-    """Yield the totals for an update that adds a row to those which the request counts, like an approval."""
+def _totals_of_updates(rows: RowGraph, usage: Usage, private: Collection[TableRow]) -> Iterator[_Total]:
+    """Yield the totals for an update that may add a row to those which the request counts, like an approval."""
     for old, new in usage.changed.items():
         if new is None or new.table not in usage.aggregated_tables:
             continue
-        entered = [
-            region for region in usage.regions if rows.is_within(new, region) and not rows.is_within(old, region)
-        ]
-        for region, (_, parent) in itertools.product(entered, rows.parents(new)):
+        state = rows.changed_cells(old, new).items()
+        for key, parent in rows.parents(new):
             if parent not in private and parent.table in usage.read_tables:
-                yield from (
-                    _Total(parent, total, Measure(new.table)) for total in _totals(rows, [new, *rows.within(region)])
-                )
+                alike = [row for row in rows.children(parent, new.table, key) if rows.cells(row).items() & state]
+                yield from (_Total(parent, total, Measure(new.table)) for total in _totals(rows, [new, *alike]))
 
 
 def _distant_limits(

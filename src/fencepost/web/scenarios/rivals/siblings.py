@@ -55,7 +55,7 @@ def _rivals(
     if sibling := _nearest_sibling(rows, usage, own, families):
         rival = _acting_on(sibling, rows, usage, own, locked_in_turn)
         yield rival
-        if removed := _rest_of_family(rows, usage, {own, sibling}, families):
+        if removed := _rest_of_family(rows, usage, own, sibling, families):
             description = f"{rival.description}; the other rows like these two were removed"
             yield replace(rival, description=description, removed=removed)
 
@@ -86,9 +86,9 @@ def _nearest_sibling(rows: RowGraph, usage: Usage, own: TableRow, families: Sequ
 
 
 def _rest_of_family(
-    rows: RowGraph, usage: Usage, kept: set[TableRow], families: Sequence[Region]
+    rows: RowGraph, usage: Usage, own: TableRow, sibling: TableRow, families: Sequence[Region]
 ) -> frozenset[TableRow]:
-    """Return the other rows of each family that the request leaves, with all that refers to them.
+    """Return the other rows in the state that the request's own row leaves, with all that refers to them.
 
     With three admins, two may leave. The rule that one must stay shows only without the third.
     """
@@ -98,13 +98,12 @@ def _rest_of_family(
             for key in table.foreign_keys:
                 yield from rows.children(parent, name, key)
 
-    left = [
-        region
-        for region in families
-        for old, new in usage.changed.items()
-        if rows.is_within(old, region) and not (new and rows.is_within(new, region))
-    ]
-    removed = frozenset(reachable([row for region in left for row in rows.within(region) if row not in kept], children))
+    kept = {own, sibling}
+    others = [row for region in families if rows.is_within(own, region) for row in rows.within(region)]
+    if new := usage.changed[own]:
+        former_state = rows.changed_cells(new, own).items()
+        others = [row for row in others if rows.cells(row).items() & former_state]
+    removed = frozenset(reachable([row for row in others if row not in kept], children))
     return removed if removed.isdisjoint(kept) else frozenset()
 
 
