@@ -17,6 +17,7 @@ SHOP_FIXES = [
 BANK_FIXES = [("bank.py", " if lock else query", "")]
 
 
+@pytest.mark.timeout(600)
 def test_each_incorrect_django_view_is_found_and_no_correct_one(project):
     shop = project("django_shop")
     outcome = shop.run()

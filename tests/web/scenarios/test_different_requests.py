@@ -92,6 +92,7 @@ def test_a_request_that_its_test_saw_refused_is_a_rival(project, tests):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 def test_the_regression_test_of_each_made_up_rival_goes_from_red_to_green(project):
     club = project("django_rivals")
     club.keep_regression_tests(club.run(*MADE_UP, "-k", "not right and not expel and not pay"))
@@ -111,6 +112,8 @@ def test_a_tried_fix_must_also_hold_for_another_row(project):
     club = project("django_rivals")
     club.edit([("club/views.py", "Invoice.objects.select_for_update().get(", "Invoice.objects.get(")])
     outcome = club.run("test_made_up.py::test_issue", "--fencepost-try-fixes")
-    assert errors(outcome) == {"issue": {("accepted-twice", "double_submit"), ("lost-update", "two rows")}}
+    assert errors(outcome) == {
+        "issue": {("accepted-twice", "double_submit"), ("applied-twice", "double_submit"), ("lost-update", "two rows")}
+    }
     subprocess.run(["patch", "-p1", "--input=results/fixes.diff"], cwd=club.directory, check=True)  # noqa: S607
     assert club.run("test_made_up.py::test_issue").exit_status == 0

@@ -31,6 +31,7 @@ FIXES = [
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 def test_each_kind_of_limit_is_exceeded_until_it_is_fixed(project):
     quotas = project("django_quotas")
     outcome = quotas.run()

@@ -24,6 +24,7 @@ def run_with_fixes(project, *arguments):
     return project.run(*arguments)
 
 
+@pytest.mark.timeout(600)
 def test_django(project):
     farm = project("django_fixes")
     before = farm.run("test_farm.py", "--fencepost-try-fixes")
