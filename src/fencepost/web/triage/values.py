@@ -72,19 +72,27 @@ def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[
 
 def has_computed_number(row: Change, alone: Sequence[RequestRun]) -> bool:
     """Return whether a new row has a date or a number, as of an invoice, that no request stores by itself."""
-    return any(_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text) for text in _computed_cells(row, alone))
+    return any(_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text) for text, _ in _computed_cells(row, alone))
 
 
 def has_computed_state(row: Change, alone: Sequence[RequestRun]) -> bool:
-    """Return whether a new row has a flag or a status that no request stores by itself."""
-    return any(map(_STATE.fullmatch, _computed_cells(row, alone)))
+    """Return whether a new row has a flag or a status that no request stores by itself.
+
+    "On waiting list" in place of "confirmed" is one. "Updated" in place of "Assigned to Ann" is just another title.
+    """
+    for text, usual in _computed_cells(row, alone):
+        if _STATE.fullmatch(text) and not any(" " in each for each in usual):
+            return True
+    return False
 
 
-def _computed_cells(row: Change, alone: Sequence[RequestRun]) -> Iterator[str]:
-    usual = [each.content for run in alone for each in run.changes if each.table == row.table and each.content]
+def _computed_cells(row: Change, alone: Sequence[RequestRun]) -> Iterator[tuple[str, list[str]]]:
+    """Yield each value of a new row that no request stores by itself, with those that the requests store there."""
+    contents = [each.content for run in alone for each in run.changes if each.table == row.table and each.content]
     for path, text in row.content.items():
-        if usual and not is_position(path) and all(each.get(path) != text for each in usual):
-            yield text
+        usual = [each[path] for each in contents if path in each]
+        if contents and not is_position(path) and text not in usual:
+            yield text, usual
 
 
 def amounts_of(row: Change) -> dict[str, str]:
