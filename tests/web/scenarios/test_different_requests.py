@@ -48,6 +48,12 @@ def test_a_key_hides_no_limit_a_limit_need_not_refuse_and_a_list_may_deadlock(pr
 
 
 @pytest.mark.integration
+def test_two_rows_are_raced_even_if_the_second_request_only_sets_a_further_time(project):
+    (finding,) = project("django_rivals").run("test_last_sibling.py").report["findings"]
+    assert (finding["contest"], finding["affects"]) == ("two rows", ["club_club.all_approved_at"])
+
+
+@pytest.mark.integration
 def test_each_adapter_changes_a_key_and_reverses_a_list(project):
     outcome = project("sqlalchemy_rivals").run()
     of_rivals = [each for each in outcome.report["findings"] if each["harmful"] and each["scenario"] == "rival"]

@@ -112,14 +112,9 @@ class Pool:
     def rivals_of(self, member: Member) -> Iterator[tuple[Choice, Column]]:
         """Yield a newcomer with each of its rivals, an accepted request first, and the column for which they vie."""
         for other in self._members:
-            first, second = (other, member) if member.recording.is_refused else (member, other)
-            ours, theirs = first.recording, second.recording
-            assert first.footprint is not None  # see `add`
-            assert second.footprint is not None
-            if not asks_for_something_else(ours, theirs) or (ours.is_partner and theirs.is_partner):
-                continue
-            if column := contested_column(first.footprint, theirs, second.footprint):
-                yield (first, second), column
+            pair = (other, member) if member.recording.is_refused else (member, other)
+            if column := _contested_by(*pair):
+                yield pair, column
 
     def add(self, member: Member) -> Iterator[Choice]:
         """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
@@ -181,6 +176,16 @@ class Pool:
         del self._members[member]
         self._conflicts = {choice: found for choice, found in self._conflicts.items() if member not in choice}
         member.checkpoint.close()
+
+
+def _contested_by(accepted: Member, other: Member) -> Column | None:
+    if accepted.recording.is_partner and other.recording.is_partner:
+        return None
+    if not asks_for_something_else(accepted.recording, other.recording):
+        return None
+    assert accepted.footprint is not None  # without one, a request does not join the pool
+    assert other.footprint is not None
+    return contested_column(accepted.footprint, other.recording, other.footprint)
 
 
 def _room_for(member: Member) -> _Room:

@@ -9,6 +9,7 @@ from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.changes import NULL, TIME
 
 _AS_IN_SQLITE = {"t": "1", "f": "0"}
+"""A transition spells a Boolean as PostgreSQL does, but the rows of a test may come from SQLite."""
 
 
 def asks_for_something_else(one: RecordedUnit, other: RecordedUnit) -> bool:
@@ -30,7 +31,10 @@ def contested_column(accepted: Footprint, other: RecordedUnit, theirs: Footprint
     which the accepted one leaves.
     """
     for ours in sorted(accepted.transitions):
-        alternatives = {each.after for each in theirs.transitions if each._replace(after=ours.after) == ours}
+        from_same_value = [
+            each for each in theirs.transitions if each.column == ours.column and each.before == ours.before
+        ]
+        alternatives = {each.after for each in from_same_value}
         if alternatives - {ours.after} or (other.is_refused and _has_found(other, ours)):
             return ours.column
     return None

@@ -178,10 +178,8 @@ class Baseline:
 
         If a serial run refuses the second of those, a rule spans the rows, as that a team must keep one admin.
         """
-        ours, theirs = (
-            {(each.table, each.row) for each in without_times(run.changes) if each.verb is not ChangeType.INSERT}
-            for run in self.alone
-        )
+        ours = _existing_rows_written(self.alone[0])
+        theirs = _existing_rows_written(self.alone[1])
         return not {table for table, _ in ours - theirs}.isdisjoint(table for table, _ in theirs - ours)
 
     def nearest(self, changes: Changes) -> RequestRun:
@@ -190,6 +188,11 @@ class Baseline:
     def with_logs(self) -> Self:
         alone = [run.with_logs() for run in self.alone]
         return replace(self, alone=alone, serial=[run.with_logs() for run in self.serial])
+
+
+def _existing_rows_written(run: RequestRun) -> set[tuple[str, str]]:
+    """Return the table and the key of each row that a run deletes, or changes in more than a time."""
+    return {(each.table, each.row) for each in without_times(run.changes) if each.verb is not ChangeType.INSERT}
 
 
 def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:

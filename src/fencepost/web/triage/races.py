@@ -163,7 +163,8 @@ def _unannounced_skew(race: RequestRun, baseline: Baseline) -> Harm | None:
     """
     if baseline.refuses_second or not baseline.is_for_siblings:
         return None
-    ours, theirs = (without_times(run.changes) for run in baseline.alone)
+    ours = without_times(baseline.alone[0].changes)
+    theirs = without_times(baseline.alone[1].changes)
     allows_only_first = [without_times(run.changes) for run in baseline.serial] == [ours, theirs]
     return _gained_twice(race, baseline) if allows_only_first and without_times(race.changes) == ours + theirs else None
 

@@ -130,9 +130,16 @@ class PreparedContention(NamedTuple):
 
     @property
     def interferes(self) -> bool:
-        """Whether it makes a difference to B that A has run before it, as far as its response or its rows show."""
-        both = without_times(self.alone[0].changes + self.alone[1].changes)
-        return self.serial.outlines[1] != self.alone[1].outlines[0] or without_times(self.serial.changes) != both
+        """Whether B responds, writes or acts differently after A than it does by itself.
+
+        A time counts only if neither request sets it by itself, as when the last task done closes its project.
+        """
+        serial = self.serial
+        expected = self.alone[0].changes + self.alone[1].changes
+        has_other_result = serial.results[1] != self.alone[1].results[0]  # its response, and the names of its effects
+        has_further_changes = bool(serial.changes - expected)
+        lacks_changes = bool(without_times(expected - serial.changes))
+        return has_other_result or has_further_changes or lacks_changes
 
 
 @dataclass(frozen=True)
@@ -253,7 +260,8 @@ def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> 
         rival = contention.rival
         other = replace(part, translation=rival.translation, amendment=rival.amendment) if rival else part
         _require_scarcity(testbed, [part, other], [contention.once], contention)  # one run refutes most guesses
-        first = second = _works_alone(testbed, part, contention)
+        first = _works_alone(testbed, part, contention)
+        second = first
         if rival:
             other, second = _working_rival(testbed, other, contention, rival)
         _require_scarcity(testbed, [part, other], [first, second], contention)

@@ -43,7 +43,9 @@ def _keys_of(rows: RowGraph, row: TableRow, serial: RequestRun) -> Iterator[Coll
     yield from (key.columns for key in rows.tables[row.table].unique_keys)
     regions = [region for each in serial.statements if each.actor == 1 for region in queried_by(each.effects)]
     lookups = [dict(region.where).keys() for region in regions if rows.is_within(row, region)]
-    yield from [columns for columns in lookups if columns - rows.references(row.table)][-1:]
+    by_value = [columns for columns in lookups if columns - rows.references(row.table)]  # not only by a parent
+    if by_value:
+        yield by_value[-1]
 
 
 def _likeliest_column(rows: RowGraph, row: TableRow, key: Collection[str], typed: Words) -> str | None:
@@ -74,6 +76,7 @@ def with_reversed_list(rows: RowGraph, usage: Usage, table: str, typed: Words) -
     columns += sorted(rows.references(table))  # the stock of a product is named by that product
     for column in columns:
         values = {rows.cells(row).get(column) for row in locked}
-        if sum(words_in(value) <= typed for value in values if value) > 1:
+        named = [value for value in values if value and words_in(value) <= typed]
+        if len(named) > 1:
             return Rival(kind=RivalKind.REVERSED_LIST, description="B is the test's request, with its list reversed")
     return None

@@ -26,7 +26,7 @@ def sibling_rivals(rows: RowGraph, usage: Usage, locked_in_turn: Collection[str]
     sorts the keys before it locks would seem to lock in the opposite order, and to deadlock.
     """
     for own in usage.changed:
-        is_only_row = sum(row.table == own.table for row in usage.changed) == 1
+        is_only_row = [row for row in usage.changed if row.table == own.table] == [own]
         if is_only_row and own.table not in locked_in_turn and (families := _families(rows, usage, own)):
             return list(_rivals(rows, usage, own, families, locked_in_turn))
     return []
@@ -61,6 +61,7 @@ def _rivals(
 
     # A row that the request finds by a search, such as the open cart of its user, may be meant to be the only one.
     if any(rows.is_within(own, region) and rows.is_single(region) for region in usage.reads):
+        # The copy of the row itself comes first, and then those of the rows that refer to it.
         copies = make_twin(rows, usage, own, follows=lambda _table, _key: True).copies
         rival = _acting_on(copies[0], rows.with_added(copies), usage, own, locked_in_turn)
         yield replace(

@@ -4,6 +4,7 @@ from django.db import models
 
 class Club(models.Model):
     places = models.IntegerField(default=50)
+    all_approved_at = models.DateTimeField(null=True)
 
 
 class Member(models.Model):

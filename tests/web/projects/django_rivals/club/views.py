@@ -5,6 +5,7 @@ import json
 from django.db.models import F, Max
 from django.http import HttpResponse
 from django.shortcuts import get_object_or_404
+from django.utils import timezone
 
 from club.models import Application, Booking, Club, Entry, Invoice, Member, Order, Racket
 
@@ -61,6 +62,15 @@ def approve(request, pk):
         application.is_approved = True
         application.save()
     return HttpResponse()  # a flash message would say which it was
+
+
+def approve_last(request, pk):
+    application = Application.objects.select_for_update().get(pk=pk)
+    if not Application.objects.filter(club=application.club_id, is_approved=False).exclude(pk=pk).exists():
+        Club.objects.filter(pk=application.club_id).update(all_approved_at=timezone.now())
+    application.is_approved = True
+    application.save()
+    return HttpResponse()
 
 
 def set_status(request, pk):
