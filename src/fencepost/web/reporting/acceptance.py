@@ -31,7 +31,8 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import NotExamined, Tolerance
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult
-from fencepost.web.reporting.causes import by_key, former_keys_of, importance, key_of, names_of
+from fencepost.web.reporting.causes import by_key, former_keys_of, key_of, names_of
+from fencepost.web.reporting.ranking import importance
 from fencepost.web.reporting.reach import Reach
 
 

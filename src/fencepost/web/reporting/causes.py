@@ -17,7 +17,7 @@ from fencepost.findings.diagnostics import Location
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.recordings import without_operation
 from fencepost.web.data.results import Fixes
-from fencepost.web.data.rules import Evidence
+from fencepost.web.reporting.ranking import importance
 
 
 @dataclass(frozen=True, eq=False)
@@ -91,28 +91,6 @@ def _crashing_endpoints(findings: Iterable[Finding]) -> set[str]:
 def function_of(finding: Finding) -> Hashable:
     location = finding.diagnostic.location
     return (location.path, location.function) if location else finding.endpoints[0]
-
-
-def importance(finding: Finding) -> tuple[int | str, ...]:
-    """Return the sort key of a finding.
-
-    The evidence decides. Any user can provoke a race, but a crash must hit a small window by chance.
-    """
-    location = finding.diagnostic.location
-    return (
-        not finding.is_harmful,
-        finding.evidence.rank if finding.evidence else len(Evidence),
-        not finding.is_listed,
-        finding.scenario is Scenario.CRASH,
-        finding.symptom.rank,
-        finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt
-        finding.scenario.value,
-        finding.endpoints[0],
-        finding.subject,
-        location.line if location else 0,
-        finding.test,
-        location.function if location else "",
-    )
 
 
 def key_of(finding: Finding, root: Path) -> Key:

@@ -1,0 +1,26 @@
+"""Orders the findings, so that the one which is most likely worth a fix comes first."""
+
+from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.rules import Evidence
+
+
+def importance(finding: Finding) -> tuple[int | str, ...]:
+    """Return the sort key of a finding.
+
+    The evidence decides. Any user can provoke a race, but a crash must hit a small window by chance.
+    """
+    location = finding.diagnostic.location
+    return (
+        not finding.is_harmful,
+        finding.evidence.rank if finding.evidence else len(Evidence),
+        not finding.is_listed,
+        finding.scenario is Scenario.CRASH,
+        finding.symptom.rank,
+        finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt
+        finding.scenario.value,
+        finding.endpoints[0],
+        finding.subject,
+        location.line if location else 0,
+        finding.test,
+        location.function if location else "",
+    )
