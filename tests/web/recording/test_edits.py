@@ -1,18 +1,22 @@
 """``--fencepost-changed`` examines the requests that can reach changed code, and all of them if in doubt."""
 
-import ast
 import importlib
 import subprocess
 import sys
+from dataclasses import dataclass
+from types import SimpleNamespace
 
+import jinja2
 import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.results import Results
-from fencepost.web.recording.edits.functions import changed_functions
+from fencepost.web.recording.edits.definitions import definitions_in, differing, parse
 from fencepost.web.recording.edits.git import WorkingTree, working_tree
 from fencepost.web.recording.edits.impact import impact_of
+from fencepost.web.recording.edits.modules import Modules
 from fencepost.web.recording.edits.watch import Watch
+from fencepost.web.recording.traces import RequestTrace
 
 MODULE = '''"""Views."""
 from locks import row_lock as lock
@@ -31,6 +35,25 @@ class View(Base):
     @lock
     def post(self):
         return 2
+
+class Order(models.Model):
+    total = models.IntegerField()
+
+    def pay(self):
+        return 5
+
+class TestOrders:
+    def test_paying(self):
+        return 6
+
+if DEBUG:
+    first()
+    second()
+
+urlpatterns = [path("a", helper), path("b", include([path("c", View)]))]
+
+if __name__ == "__main__":
+    main()
 '''
 
 
@@ -48,38 +71,55 @@ def commit_all(directory):
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
-        ("return 1", "return (1)  # one", set()),
-        ("Views", "The views", set()),
-        ("LIMIT", "import os\nLIMIT", None),
-        ("def helper():\n    return 1", "", None),
-        ("return 1", "return F()\nfrom orm import F", {"helper"}),
-        ("LIMIT", "from other import Base\nLIMIT", None),
-        ("def helper", "@transaction.atomic\ndef helper", {"helper"}),
-        ("return 2", "return 3", {"View.post"}),
-        ("    @lock\n", "", None),
-        ("def helper", "async def other(): ...\ndef helper", {"other"}),
-        ("row_lock as", "no_lock as", None),
-        ("LIMIT = 3", "LIMIT = 4", None),
-        ("retries = 1", "retries = 2", None),
-        ("(Base)", "(Mixin, Base)", None),
-        ("def post", "def put", None),
-        ("@receiver\ndef on_save(): ...", "", None),
-        ("LIMIT", "from os import *\nLIMIT", None),
+        ("return 1", "return (1)  # one", ""),
+        ("Views", "The views", ""),
+        ("return 1", "'Text.'; return 1", ""),
+        ("main()", "other()", ""),
+        ("LIMIT", "import os\nLIMIT", "IMPORT os"),
+        ("LIMIT", "import plugin\nLIMIT", "STATEMENT"),
+        ("LIMIT", "from . import signals\nLIMIT", "STATEMENT"),
+        ("LIMIT", "from os import *\nLIMIT", "STATEMENT"),
+        ("row_lock as", "no_lock as", "IMPORT lock"),
+        ("def helper():\n    return 1", "", "FUNCTION helper"),
+        ("def helper", "@transaction.atomic\ndef helper", "FUNCTION helper"),
+        ("LIMIT = 3", "LIMIT = 4", "VARIABLE LIMIT"),
+        ("LIMIT = 3", "LIMIT = 3\nlimits.most = 3", "STATEMENT"),
+        ("    @lock\n", "", "CLASS View"),
+        ("retries = 1", "retries = 2", "CLASS View"),
+        ("(Base)", "(Mixin, Base)", "CLASS View"),
+        ("IntegerField", "FloatField", "FIELD total"),
+        ("return 5", "return 0", "METHOD pay"),
+        ("(models.Model)", "(Mixin, models.Model)", "MODEL Order"),
+        ("return 6", "return 0", "METHOD test_paying"),
+        ("if DEBUG", "if not DEBUG", "STATEMENT"),
+        ("first()\n    second()", "second()\n    first()", "STATEMENT"),
+        ('"c", View', '"c", lock(View)', "ROUTE"),
+        ("urlpatterns =", 'urlpatterns += [path("d", helper)]\nurlpatterns =', "ROUTE"),
     ],
 )
 @pytest.mark.unit
-def test_an_edit_is_confined_to_functions_only_if_it_needs_their_calls(old, new, expected):
-    functions = changed_functions(ast.parse(MODULE), ast.parse(MODULE.replace(old, new)))
-    assert functions == expected
+def test_an_edit_is_confined_to_its_definition(old, new, expected):
+    modules = Modules(["views.py", "signals.py"])
+    before, after = (
+        definitions_in("views.py", parse(source.encode()), modules) for source in (MODULE, MODULE.replace(old, new))
+    )
+    found = {f"{each.kind.name} {each.name}".strip() for each in differing(before, after) + differing(after, before)}
+    assert found == ({expected} if expected else set())
 
 
 PROJECT = {
     "shop/__init__.py": "",
     "shop/money.py": "def credit(): return 'old'",
     "shop/views.py": "from shop.money import credit\ndef pay(request): credit()\ndef other(request): user.credit()",
-    "shop/urls.py": "from . import views\nurlpatterns = [path('pay', views.pay), path('other', views.other)]",
+    "shop/urls.py": "from . import views\nurlpatterns = [path('pay', views.pay),\npath('other', views.other)]",
 }
 IMPORT = "from shop.money import credit\n"
+
+
+@dataclass(frozen=True)
+class EditedTree(WorkingTree):
+    def read_old(self, file):
+        return self.read(file).replace(b"new", b"old")
 
 
 def impact_in(directory, files):
@@ -87,39 +127,70 @@ def impact_in(directory, files):
     for name, source in files.items():
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_text(source)
-    changed = {name: source.replace("new", "old").encode() for name, source in files.items() if "new" in source}
-    return impact_of(WorkingTree(directory, [name for name in files if name.endswith(".py")], changed), ["test_*.py"])
+    changed = [name for name, source in files.items() if "new" in source]
+    return impact_of(EditedTree(directory, "", list(files), changed, added=()), ["test_*.py"])
 
 
 def impact_of_new_credit(directory, files):
     return impact_in(directory, PROJECT | {"shop/money.py": "def credit(): return 'new'"} | files)
 
 
+def reasons_of(impact):
+    return [*filter(None, [impact.reason_for_all]), *impact.reasons_on_import.values()]
+
+
+def code_of(impact):
+    return {str(each).rpartition("::")[2] for each in impact.code}
+
+
 @pytest.mark.parametrize(
-    ("name", "selects_all"),
+    ("name", "source", "reason"),
     [
-        ("shop/migrations/0002_unique.py", True),
-        ("mysite/settings.py", True),
-        ("mysite/test_settings.py", True),
-        ("tests/conftest.py", True),
-        ("requirements/base.txt", True),
-        ("pyproject.toml", True),
-        ("shop/templates/pay.html", True),
-        ("shop/credit.sql", True),
-        ("shop/lock.lua", True),
-        ("shop/static/pay.css", False),
-        ("docs/models/index.md", False),
+        ("requirements/base.txt", "six\nnew", "requirements/base.txt:2 has changed"),
+        ("pyproject.toml", "[project]\ndependencies = ['new']", "pyproject.toml:2 has changed"),
+        ("pyproject.toml", "[project]\nversion = 'new'", None),
+        ("shop/credit.sql", "new", "shop/credit.sql:1 has changed"),
+        ("shop/broken.py", "\ndef new(", "shop/broken.py:2 has changed"),
+        (
+            "site/base.py",
+            "INSTALLED_APPS = []\nA = 'new'\nprint(A)",
+            "site/base.py:2 (A) has changed, and is a setting",
+        ),
+        ("shop/urls.py", "handler404 = 'new'", "shop/urls.py:1 (handler404) has changed, and has readers that"),
+        ("tests/conftest.py", "\nnew()", "tests/conftest.py:2 has changed, and runs on import"),
+        ("m/0002.py", "class Migration(Migration): operations = [RunPython(new)]", "m/0002.py:1 has changed"),
+        ("shop/templates/pay.html", "new", None),
+        ("shop/static/pay.css", "new", None),
+        ("docs/models/index.md", "new", None),
+        ("fencepost-accepted.toml", "new", None),
     ],
 )
 @pytest.mark.unit
-def test_a_file_affects_all_requests_unless_it_is_known_not_to(tmp_path, name, selects_all):
-    assert impact_in(tmp_path, {name: "new"}).reason_for_all.startswith(f"{name} has changed") == selects_all
+def test_an_edit_that_affects_all_requests_is_named_by_its_line(tmp_path, name, source, reason):
+    reasons = reasons_of(impact_in(tmp_path, {name: source}))
+    assert [each[: len(reason or "")] for each in reasons] == ([reason] if reason else [])
 
 
-@pytest.mark.parametrize("source", [b"", b"def credit(): ...", b"import signals", b"def ("])
+@pytest.mark.parametrize(
+    "loader", ["app.config.from_object('shop.conf')", "from shop.conf import *\nINSTALLED_APPS = []"]
+)
 @pytest.mark.unit
-def test_a_deleted_module_affects_all_requests(tmp_path, source):
-    assert impact_of(WorkingTree(tmp_path, ["gone.py"], {"gone.py": source}), []).reason_for_all
+def test_a_variable_that_a_framework_reads_is_a_setting_even_if_a_view_reads_it_too(tmp_path, loader):
+    files = {"shop/conf.py": "LEVEL = 'new'\n@app.post('/')\ndef pay(): LEVEL"}
+    assert reasons_of(impact_in(tmp_path, files)) == []
+    assert reasons_of(impact_in(tmp_path, files | {"app.py": loader}))[0].endswith("is a setting")
+
+
+@pytest.mark.parametrize(
+    ("source", "affects_all"),
+    [("def credit(): ...", False), ("import signals", True), ("@app.errorhandler(404)\ndef lost(): ...", True)],
+)
+@pytest.mark.unit
+def test_a_deleted_module_affects_all_requests_if_its_import_had_an_effect(tmp_path, source, affects_all):
+    (tmp_path / "gone.py").write_text(source)
+    commit_all(tmp_path)
+    (tmp_path / "gone.py").unlink()
+    assert bool(impact_of(working_tree("HEAD", tmp_path), []).reason_for_all) == affects_all
 
 
 @pytest.mark.parametrize(
@@ -131,6 +202,7 @@ def test_a_deleted_module_affects_all_requests(tmp_path, source):
         "from shop import money; getattr(money, name)()",
         "from shop.views import credit; credit()",
         "from . import credit; credit()",
+        "from shop import cash; cash.credit()",
         "import_string('shop.money.credit')()",
         "send_task('credit')",
         "from shop.views import pay; pay(request)",
@@ -138,32 +210,127 @@ def test_a_deleted_module_affects_all_requests(tmp_path, source):
 )
 @pytest.mark.unit
 def test_whatever_mentions_affected_code_is_affected(tmp_path, body):
-    files = {"shop/__init__.py": "from .money import *", "shop/jobs.py": f"@app.task\ndef job(): {body}"}
+    package = "from .money import credit\nfrom . import money as cash\ncash.other"
+    files = {"shop/__init__.py": package, "shop/jobs.py": f"@app.task\ndef job(): {body}"}
     impact = impact_of_new_credit(tmp_path, files)
-    assert impact.code == {"shop/money.py": {"credit"}, "shop/views.py": {"pay"}, "shop/jobs.py": {"job"}}
+    assert (code_of(impact), reasons_of(impact)) == ({"credit", "pay", "shop/urls.py:2", "job"}, [])
+
+
+@pytest.mark.parametrize("body", ["from bank.money import credit; credit()", "redirect('pay')", "order.pay()"])
+@pytest.mark.unit
+def test_a_name_of_something_else_is_no_mention(tmp_path, body):
+    assert "job" not in code_of(impact_of_new_credit(tmp_path, {"shop/jobs.py": f"@app.task\ndef job(): {body}"}))
 
 
 @pytest.mark.parametrize(
-    ("name", "source", "reason"),
+    ("source", "reason"),
     [
-        ("signals.py", "saved.connect(credit)", "signals.py:2, which runs on import"),
-        ("signals.py", "@receiver(saved)\ndef on_save(): credit()", "may be registered by @receiver"),
-        ("app.py", "@app.errorhandler(Conflict)\ndef retry(): credit()", "may be registered by @errorhandler"),
-        ("conf.py", "HANDLER = 'shop.money.credit'", "conf.py:2, which runs on import"),
-        ("hooks.py", "def on_conflict(): credit()", "has callers that the source does not show"),
-        ("urls.py", "urlpatterns = [Pay.as_view(on_conflict=credit)]", "has callers that the source does not show"),
-        ("urls.py", "urlpatterns = [path('', lambda request: credit())]", "runs on import"),
-        ("models.py", "class Wallet(Base):\n def save(self): credit()", "belongs to the models or the settings"),
-        ("db.py", "class Wallet(db.Model):\n def add(self): credit()", "belongs to the models or the settings"),
-        ("conftest.py", "@invariant\ndef is_paid(): credit()", "may be registered by @invariant"),
-        ("conftest.py", "@fixture(name='paid')\ndef pay(): credit()", "may be registered by @fixture"),
+        ("saved.connect(credit)", "other.py:2, which runs on import"),
+        ("@receiver(saved)\ndef on_save(): credit()", "other.py:3 (on_save), which may be registered by @receiver"),
+        ("@app.errorhandler(Conflict)\ndef retry(): credit()", "may be registered by @errorhandler"),
+        ("HANDLER = 'shop.money.credit'", "has readers that the source does not show"),
+        ("def on_conflict(): credit()", "has callers that the source does not show"),
     ],
 )
 @pytest.mark.unit
-def test_code_that_may_be_called_without_its_name_affects_all_requests(tmp_path, name, source, reason):
-    impact = impact_of_new_credit(tmp_path, {name: IMPORT + source})
-    assert impact.reason_for_all.startswith("shop/money.py::credit has changed")
-    assert impact.reason_for_all.endswith(reason)
+def test_code_that_may_be_called_without_its_name_affects_all_requests_once_it_is_imported(tmp_path, source, reason):
+    impact = impact_of_new_credit(tmp_path, {"other.py": IMPORT + source})
+    assert not impact.reason_for_all
+    assert impact.reasons_on_import["other.py"].startswith("shop/money.py:1 (credit) has changed")
+    assert impact.reasons_on_import["other.py"].endswith(reason)
+
+
+@pytest.mark.parametrize("decorator", ["invariant", "fixture(name='paid')"])
+@pytest.mark.unit
+def test_what_pytest_may_call_for_any_test_affects_all_requests(tmp_path, decorator):
+    impact = impact_of_new_credit(tmp_path, {"conftest.py": f"{IMPORT}@{decorator}\ndef pay(): credit()"})
+    assert "which may be registered by @" in impact.reason_for_all
+
+
+SHOP = {
+    "shop/models.py": """
+class Wallet(models.Model):
+    balance = models.IntegerField(default="field")
+    owner = models.ForeignKey("Owner", related_name="purses")
+    def add(self): "method", 0
+    def _get_label(self): "property", 0
+    label = property(_get_label)
+    def save(self): "hook", 0
+class Owner(models.Model):
+    name = models.TextField()
+class Gift(models.Model):
+    wallet = models.ForeignKey("shop.Wallet")
+@receiver(post_save, sender=Gift)
+def thank(): "signal", 0
+admin.site.register(Wallet)
+""",
+    "shop/views.py": """
+from shop.models import *
+@app.post("/")
+def by_method(): g.thing.add()
+@app.post("/")
+def by_name(): Wallet.objects.create()
+@app.post("/")
+def by_relation(): g.gift.wallet
+@app.post("/")
+def by_reverse_relation(): g.owner.purses
+@app.post("/")
+def by_page(): render("shop/page.html")
+@app.post("/")
+def give(): Gift.objects.create()
+@app.post("/")
+def rename(): Owner.objects.update()
+@register.filter
+def money(): "filter", 0
+@app.errorhandler(404)
+def lost(): render("base.html")
+""",
+    "shop/templates/base.html": 'The "template" {{ total|money }}',
+    "shop/templates/shop/page.html": "{% extends 'base.html' %} {{ thing.label }} add",
+    "shop/migrations/0002_index.py": 'class Migration(Migration): operations = [AddIndex("wallet", "migration")]',
+    "alembic/a1.py": 'down_revision = None\ndef upgrade(): op.create_index("alembic", "shop_wallet")',
+}
+USERS_OF_WALLET = {"Wallet", "by_name", "by_relation", "by_reverse_relation"}
+
+
+@pytest.mark.parametrize(
+    ("edited", "expected"),
+    [
+        ("method", {"Wallet.add", "by_method"}),
+        ("property", {"Wallet._get_label", "Wallet.label", "by_page"}),
+        ("hook", {"Wallet.save", *USERS_OF_WALLET}),
+        ("field", USERS_OF_WALLET),
+        ("migration", USERS_OF_WALLET),
+        ("alembic", USERS_OF_WALLET),
+        ("signal", {"thank", "Gift", "give"}),
+        ("template", {"by_page", "lost"}),
+        ("filter", {"money", "by_page", "lost"}),
+    ],
+)
+@pytest.mark.unit
+def test_an_edit_to_a_model_or_a_template_affects_only_what_can_use_it(tmp_path, edited, expected):
+    impact = impact_in(tmp_path, {name: source.replace(f'"{edited}"', '"new"') for name, source in SHOP.items()})
+    assert (code_of(impact), reasons_of(impact)) == (expected, [])
+
+
+@pytest.mark.unit
+def test_a_new_registration_affects_only_its_view(tmp_path):
+    source = "class Orders: ...\nclass Users: ...\nrouter.register('new', Orders)\nrouter.register('users', Users)"
+    impact = impact_in(tmp_path, {"api.py": source})
+    assert (code_of(impact), reasons_of(impact)) == ({"Orders"}, [])
+
+
+@pytest.mark.unit
+def test_a_callback_in_a_registration_affects_its_view(tmp_path):
+    source = "class Pay: ...\napp.add_url_rule('/', view_func=Pay.as_view('pay', on_conflict=credit))"
+    impact = impact_of_new_credit(tmp_path, {"app.py": IMPORT + source})
+    assert ([each.name for each in impact.views], reasons_of(impact)) == (["Pay"], [])
+
+
+@pytest.mark.parametrize(("package", "is_named"), [("site/__init__.py", False), ("site/manage.py", True)])
+@pytest.mark.unit
+def test_a_module_with_the_name_of_one_of_python_is_named_only_if_it_can_hide_that(package, is_named):
+    assert bool(Modules([package, "site/profile/views.py"]).named("profile.views")) == is_named
 
 
 @pytest.mark.unit
@@ -171,78 +338,112 @@ def test_tests_and_fixtures_are_affected_through_their_source(tmp_path):
     files = {
         "conftest.py": IMPORT + "@pytest.fixture\ndef app(): return App(on_conflict=credit)",
         "test_a.py": IMPORT + "def test_credit(): credit()\ndef test_other(): ...",
-        "test_b.py": "def test_new(): ...",
+        "test_b.py": "class TestB:\n def test_one(self): new\n def test_two(self): ...",
+        "test_c.py": "new()\ndef test_c(): ...",
     }
     impact = impact_of_new_credit(tmp_path, files)
-    assert impact.tests == {"conftest.py::app", "test_a.py::test_credit", "test_b.py"}
-    assert impact.fixtures == {"app"}
-    files["test_c.py"] = "from test_b import Base"
-    assert impact_of_new_credit(tmp_path, files).reason_for_all == "test_b.py has changed"
+    assert impact.tests.keys() == {"test_a.py::test_credit", "TestB.test_one", "test_c.py"}
+    assert (impact.fixtures, reasons_of(impact)) == ({"app": "shop/money.py::credit"}, [])
+    files["test_d.py"] = "from test_c import Base"
+    assert impact_of_new_credit(tmp_path, files).reason_for_all == "test_c.py:1 has changed, and runs on import"
 
 
 @pytest.fixture
 def watched(tmp_path, monkeypatch, request):
-    """Return a function that imports an installed copy of an edited module. It also returns one that ends the test."""
+    """Return a function that imports an installed copy of an edited module, and returns it with a way to run a test.
+
+    A test is a list of functions, each of which is a request unless it is in a tuple.
+    """
     (tmp_path / "installed").mkdir()
     monkeypatch.syspath_prepend(tmp_path / "installed")
 
-    def load(source, installed=None):
+    def load(source, installed=None, other_files=()):
         (tmp_path / "installed/edited_module.py").write_text(installed or source)
-        watch = Watch(tmp_path, impact_in(tmp_path, {"src/edited_module.py": source}))
+        watch = Watch(tmp_path, impact_in(tmp_path, {"src/edited_module.py": source, **dict(other_files)}))
         watch.pytest_runtest_logstart()
 
-        def end_test():
+        def run_test(*steps):
+            traces = []
+            with watch.installed():
+                for step in steps:
+                    if isinstance(step, tuple):
+                        step[0]()
+                        continue
+                    traces.append(RequestTrace())
+                    with watch.following(traces[-1]):
+                        step()
             results = Results()
             with monkeypatch.context() as patch:
                 patch.setattr(request.node, "path", tmp_path / "test_it.py")
-                return watch.end_test(request.node, results), "".join(results.edits.reasons_for_all)
+                unaffected = watch.end_test(request.node, "test", results)
+            is_affected = [trace not in unaffected for trace in traces]
+            return SimpleNamespace(is_affected=is_affected, reason="".join(results.edits.reasons_for_all))
 
         with watch.installed():
-            return importlib.import_module("edited_module"), end_test
+            return importlib.import_module("edited_module"), run_test
 
     yield load
     sys.modules.pop("edited_module", None)
 
 
 VIEWS = """
+from django.urls import path
 class View:
-    as_view = None
-    def __init__(self, name): self.name = name
+    def __init__(self): self.name = "pay"
 class Edited(View):
     def handle_conflict(self): return "new"
-def same(request): ...
-def edited(request):
+def same(request=None): ...
+def edited(request=None):
     "Text."
     return "new"
-urlpatterns = [same, edited, Edited.as_view]
+class router:
+    register = id
+router.register(Edited)
+urlpatterns = [path("same", same), path("edited", edited), path("lambda", lambda request: edited())]
 """
 
 
 @pytest.mark.unit
-def test_affected_code_reports_its_use_and_is_otherwise_the_same(watched):
-    module, end_test = watched(VIEWS)
-    assert (module.edited(None), module.edited.__doc__) == ("new", "Text.")
-    assert end_test() == (True, "")
-    module.same(None)
-    assert end_test() == (False, "")
-    assert module.Edited("pay").name == "pay"
-    assert end_test() == (True, "")
+def test_each_request_that_uses_affected_code_is_affected_and_the_code_is_otherwise_the_same(watched):
+    module, run_test = watched(VIEWS)
+    assert run_test(module.same, module.edited, module.same).is_affected == [False, True, False]
+    assert run_test(lambda: module.View().name, lambda: module.Edited().name).is_affected == [False, True]
+    requests = [lambda path=path: [each.resolve(path) for each in module.urlpatterns] for path in ("same", "lambda")]
+    assert run_test(*requests).is_affected == [False, True]
+    assert (module.edited(), module.edited.__doc__, module.Edited().name) == ("new", "Text.", "pay")
+
+
+@pytest.mark.unit
+def test_affected_code_outside_of_a_request_affects_the_later_requests_of_its_test(watched):
+    module, run_test = watched(VIEWS)
+    assert run_test(module.same, (module.edited,), module.same).is_affected == [False, True]
+    assert run_test(module.same).is_affected == [False]
+
+
+@pytest.mark.unit
+def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it(watched):
+    _, run_test = watched("", other_files={"templates/edited.html": "new"})
+    pages = {"edited.html": "", "same.html": "", "child.html": "{% extends parent %}"}
+    page = jinja2.Environment(loader=jinja2.DictLoader(pages), autoescape=True).get_template("child.html")
+    requests = [lambda name=name: page.render(parent=name) for name in ("same.html", "edited.html", "edited.html")]
+    assert run_test(*requests).is_affected == [False, True, True]
 
 
 @pytest.mark.parametrize(
     ("source", "installed", "expected"),
     [
-        (VIEWS + "urlpatterns += edited(None)", None, "::edited, which is used when the application is loaded"),
+        (VIEWS + "urlpatterns += [edited()]", None, "::edited, which runs when the application is loaded"),
+        (VIEWS + "id(edited)", None, "can be reached from src/edited_module.py:15, which runs on import"),
         (VIEWS, VIEWS.replace("new", "old"), "src/edited_module.py, whose calls cannot be watched in "),
     ],
-    ids=["called on import", "outdated copy"],
+    ids=["called on import", "registered on import", "outdated copy"],
 )
 @pytest.mark.unit
-def test_a_test_is_affected_if_the_marks_prove_nothing(watched, source, installed, expected):
-    _, end_test = watched(source, installed)
-    is_affected, reason = end_test()
-    assert is_affected
-    assert expected in reason
+def test_a_request_is_affected_if_the_marks_prove_nothing(watched, source, installed, expected):
+    module, run_test = watched(source, installed)
+    outcome = run_test(module.same)
+    assert outcome.is_affected == [True]
+    assert expected in outcome.reason
 
 
 @pytest.mark.unit
@@ -256,8 +457,12 @@ def test_git_lists_edited_deleted_and_untracked_files_but_no_ignored_ones(tmp_pa
     for name in ("edited.py", "ignored.py", "nöw.py"):
         (tmp_path / name).write_text("new")
     tree = working_tree("HEAD", tmp_path / "sub")
-    assert tree.modules == ["deleted.py", "edited.py", "nöw.py", "same.py"]
-    assert tree.changed == {"deleted.py": b"old", "edited.py": b"old", "nöw.py": b""}
+    assert tree.files == [".gitignore", "deleted.py", "edited.py", "nöw.py", "same.py"]
+    assert {name: tree.read_old(name) for name in tree.changed} == {
+        "deleted.py": b"old",
+        "edited.py": b"old",
+        "nöw.py": b"",
+    }
     with pytest.raises(ConfigError, match="does not know the revision '--output=x'"):
         working_tree("--output=x", tmp_path)
 
@@ -284,7 +489,7 @@ def test_only_the_requests_of_an_edited_view_are_examined(project):
 SHARED_FIXTURE = """
 @pytest.fixture(scope="module")
 def price():
-    return Client().get("/right/price")
+    return __import__("django.urls").urls.resolve("/right/price").func(None)
 
 @pytest.mark.parametrize("url", ["/wrong/tag", "/right/subscribe"])
 def test_after_the_price(client, price, url):

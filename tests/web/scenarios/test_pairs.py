@@ -18,8 +18,8 @@ from fencepost.web.service import pool as pools
 from fencepost.web.service.pool import Member, Pool
 
 EXPECTED = {
-    ("cancel", "pay"): "both requests are accepted where only one should be",
-    ("edit_sign",): "with different payloads, an update of market_sign is lost",
+    ("cancel", "pay"): "although one should get 409",
+    ("edit_sign",): "with different payloads, market_sign.",
     ("add_jar", "remove_shelf"): "one fails with IntegrityError on the constraint market_jar_shelf_id_",
     ("open_stand", "stamp_permit"): "locks market_permit and then market_stand",
     ("transfer",): "they deadlock, since they lock rows of market_till in opposite orders",
@@ -136,12 +136,14 @@ def test_the_choice_does_not_depend_on_the_size_of_the_test_process():
 
 
 @pytest.mark.unit
-def test_partners_are_paired_only_with_affected_requests():
-    footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
-    members = [member_with(name, footprint, is_partner=name != "edited") for name in ("before", "edited", "later")]
-    pool = Pool(None)
-    assert chosen_by(pool, members) == [("before", "edited"), ("edited", "later")]
-    assert not pool.left_out
+def test_partners_change_no_choice_but_two_of_them_are_not_counted_as_left_out():
+    def members(*partners):
+        footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
+        return [member_with(name, footprint, is_partner=name in partners) for name in ("before", "edited", "later")]
+
+    narrowed = Pool(1)
+    assert chosen_by(narrowed, members("before", "later")) == chosen_by(Pool(1), members()) == [("before", "edited")]
+    assert narrowed.left_out == {("edited", "later")}
 
 
 @pytest.mark.unit

@@ -13,6 +13,7 @@ from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNo
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
+from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.service import backlog as backlogs
 from fencepost.web.service import readers
 from fencepost.web.service.backlog import CUT_SHORT, NOT_REACHED, PASSED_OVER, Backlog
@@ -21,9 +22,11 @@ from fencepost.web.service.deduplication import MAX_ATTEMPTS
 pytestmark = pytest.mark.unit
 
 
-def job_for(*endpoints, features=None, **details):
+def job_for(*endpoints, features=None, is_partner=False, **details):
     requests = [
-        RecordedUnit(endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}))
+        RecordedUnit(
+            endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}), is_partner=is_partner
+        )
         for name in endpoints
     ]
     return Job(requests=requests, features=frozenset(features or [endpoints]), **details)
@@ -68,6 +71,36 @@ def test_each_request_has_a_stage_before_any_has_two_and_fixtures_come_last():
     submit(backlog, "a")
     submit(backlog, "b")
     assert drain(backlog, stages=2) == ["a", "b", "fixture", "pair", "a", "b", "fixture"]
+
+
+def test_partners_are_replayed_only_if_an_affected_request_may_need_them():
+    for affected, expected in [([], []), (["edited"], ["edited", "partner"])]:
+        backlog = Backlog(Options())
+        submit(backlog, "partner", is_partner=True, checkpoints=[mock.Mock()])
+        submit(backlog, "variant", is_partner=True, is_variant=True)
+        for endpoint in affected:
+            submit(backlog, endpoint, checkpoints=[mock.Mock()])
+        backlog.note_end_of_tests()
+        assert drain(backlog) == expected
+
+
+def test_partners_that_fill_the_backlog_do_not_hold_up_the_tests():
+    backlog = Backlog(Options())
+    for number in range(backlogs.MAX_JOBS):
+        submit(backlog, str(number), is_partner=True, checkpoints=[mock.Mock()])
+    assert not is_reached(backlog, Goal.ROOM)
+    assert advance(backlog) == "0"
+    assert is_reached(backlog, Goal.ROOM)
+
+
+def test_a_partner_stands_in_for_a_later_request_as_it_does_in_a_full_run():
+    backlog = Backlog(Options())
+    backlog.add_results(Results(endpoints={"a": EndpointResult(writing_requests=1)}))
+    submit(backlog, "a", is_partner=True, checkpoints=[mock.Mock()])
+    submit(backlog, "a")
+    backlog.note_end_of_tests()
+    assert drain(backlog) == []
+    assert (backlog.results().endpoints, backlog.results().edits.unaffected) == ({}, {"a"})
 
 
 def test_a_job_stays_with_the_examiner_that_has_begun_it():

@@ -1,22 +1,16 @@
 """A function that a test calls directly is left to its callers."""
 
-from unittest import mock
-
 import pytest
 
 from fencepost.findings.kinds import Symptom
 from fencepost.program.call_sites import CallSite
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.jobs import IsWanted, Job
 from fencepost.web.data.obstacles import Blocked
-from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import EndpointResult
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import FunctionName
 from fencepost.web.data.writes import DirectCall, ExaminedRun, ExaminedWrite, Protection, Use
-from fencepost.web.recording.candidates import Candidate, submit_new
-from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.service.callers import leave_to_callers
 from tests.web.reporting.samples import race, results_of
 
@@ -92,13 +86,3 @@ def test_a_function_that_cannot_be_replayed_is_listed_unless_a_caller_has_made_a
     results = results_of(endpoints={"f": function}, examined_runs=[run("fR", NONE)])
     leave_to_callers(results)
     assert ("f" in results.endpoints) is is_listed
-
-
-@pytest.mark.unit
-@pytest.mark.parametrize("is_discovered", [False, True])
-def test_a_function_that_no_edit_affects_is_no_partner(is_discovered):
-    recording = RecordedUnit(endpoint="f", test="t", code="", orm=None, snapshot=None, is_discovered=is_discovered)
-    candidate = Candidate(recording, frozenset("w"), RequestTrace(), mock.Mock(), is_set_up=False, is_repeat=False)
-    service = mock.Mock(**{"ask.side_effect": lambda message, *_: isinstance(message, IsWanted)})
-    submit_new([candidate], [], service, has_pool=False, is_affected=False)
-    assert any(isinstance(call.args[0], Job) for call in service.ask.call_args_list) is not is_discovered

@@ -123,9 +123,11 @@ class Edits:
     functions: set[str] = field(default_factory=set)
     """The functions that differ from the revision, as ``file::function``."""
     reached: set[str] = field(default_factory=set)
-    """The changed functions that a test with a writing request has run."""
+    """The changed functions that a writing request has run."""
     unaffected: set[str] = field(default_factory=set)
-    """The endpoints with a writing request whose test cannot reach any."""
+    """The endpoints with a writing request that cannot reach any edit."""
+    links: dict[tuple[str, str], str] = field(default_factory=dict)
+    """An edit that affects a request, by its test and its endpoint."""
     reasons_for_all: set[str] = field(default_factory=set)
     """Why requests were examined whatever code they ran, if they were."""
 
@@ -133,6 +135,7 @@ class Edits:
         self.functions |= other.functions
         self.reached |= other.reached
         self.unaffected |= other.unaffected
+        self.links |= other.links
         self.reasons_for_all |= other.reasons_for_all
 
 

@@ -38,7 +38,8 @@ class RecordingHooks:
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        self._recorder = Recorder(options.endpoints, functions=options.functions, keeps_readers=True)
+        follow = watch.following if watch else contextlib.nullcontext
+        self._recorder = Recorder(options.endpoints, functions=options.functions, keeps_readers=True, follow=follow)
         self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
@@ -88,21 +89,18 @@ class RecordingHooks:
 
     def _hand_over(self, item: pytest.Item, service: Channel) -> None:
         recorder = self._recorder
-        has_pool = self._options.max_pairs != 0
-        is_affected = True
-        if self._watch is not None:
-            is_affected = self._watch.end_test(item, recorder.results)
+        unaffected = self._watch.end_test(item, recorder.test, recorder.results) if self._watch else set()
+        if self._watch and self._watch.is_idle and unaffected:
+            self._discard_candidates()  # no pair will need them
         readers = recorder.take_readers()
-        refusals = recorder.take_refusals()
+        refusals = [each.as_partner() if each.trace in unaffected else each for each in recorder.take_refusals()]
         try:
             offer_readers(readers, service)
-            candidates = []
-            if self._watch is not None and not is_affected and (self._watch.is_idle or not has_pool):
-                self._discard_candidates()  # no pair will need them
-            else:
-                candidates = recorder.take_candidates()
-                with self._taking_turn() if candidates else contextlib.nullcontext():
-                    submit_new(candidates, refusals, service, has_pool=has_pool, is_affected=is_affected)
+            candidates = [
+                each.as_partner() if each.trace in unaffected else each for each in recorder.take_candidates()
+            ]
+            with self._taking_turn() if candidates else contextlib.nullcontext():
+                submit_new(candidates, refusals, service, has_pool=self._options.max_pairs != 0)
         finally:
             for reader in readers:
                 reader.checkpoint.close()

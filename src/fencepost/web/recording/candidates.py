@@ -67,6 +67,10 @@ class Candidate:
         features = frozenset({(recording.endpoint, self.trace.path)})
         return replace(self, recording=recording, features=features, is_set_up=True)
 
+    def as_partner(self) -> Self:
+        """Return the candidate of a request that the edits of ``--fencepost-changed`` do not affect."""
+        return replace(self, recording=replace(self.recording, is_partner=True))
+
     def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
         """Return whether a later request may show harm. The examiner repeats the request itself in any case."""
         endpoints = [self.recording.endpoint, *(follower.recording.endpoint for follower in self.followers)]
@@ -95,24 +99,16 @@ def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
 
 
 def submit_new(
-    candidates: Sequence[Candidate],
-    refusals: Sequence[Candidate],
-    service: Channel,
-    *,
-    has_pool: bool,
-    is_affected: bool,
+    candidates: Sequence[Candidate], refusals: Sequence[Candidate], service: Channel, *, has_pool: bool
 ) -> None:
-    """Submit the requests that do something new, and close the checkpoints of the candidates.
-
-    If the edits of ``--fencepost-changed`` do not affect their test, they are only partners for the requests of others.
-    """
+    """Submit the requests that do something new, and close the checkpoints of the candidates."""
     with contextlib.ExitStack() as stack:
         for candidate in candidates:
             stack.callback(candidate.close)
         distinct = _distinct(candidates)
         pairs = [(pair, _job(pair, features_of_pair(*(each.recording for each in pair)))) for pair in _pairs(distinct)]
         rivalries = list(_rivalries(candidates, refusals))
-        for pair, job in pairs + rivalries if is_affected else ():
+        for pair, job in pairs + rivalries:
             if service.ask(IsWanted(job.features)):
                 with _branches(pair, job) as branches:
                     service.ask(job, branches)
@@ -120,13 +116,6 @@ def submit_new(
         ordered = sorted(distinct, key=lambda each: (each.is_set_up, -len(each.features)))
         jobs = [(candidate, _own_job(candidate, service)) for candidate in ordered]
         jobs += _surveys(candidates, service) if has_pool else []
-        if not is_affected:
-            # The callers that may hold a lock for a discovered function are not examined, so it cannot be a partner.
-            jobs = [
-                (candidate, _as_partner(job, candidate))
-                for candidate, job in jobs
-                if job.joins_pool and not job.is_discovered
-            ]
         # The service may branch a checkpoint as soon as it has got it, so this process must be done with that.
         wanted = [
             (candidate, job, stack.enter_context(_branches([candidate], job)))
@@ -138,8 +127,7 @@ def submit_new(
         paired = {refusal.checkpoint for (_, refusal), _ in rivalries}
         unpaired = [refusal for refusal in refusals if refusal.checkpoint not in paired]
         for refusal in unpaired if has_pool else ():
-            recording = replace(refusal.recording, is_partner=not is_affected)
-            service.ask(OfferRefusal(recording), [refusal.checkpoint.channel])
+            service.ask(OfferRefusal(refusal.recording), [refusal.checkpoint.channel])
 
 
 def offer_readers(readers: Sequence[Follower], service: Channel) -> None:
@@ -169,24 +157,9 @@ def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tupl
         recording = candidate.recording
         if candidate.is_set_up or recording.intent is not Intent.WRITE or not candidate.trace.updated_tables:
             continue
-        roles = (candidate.lines, _of_partner(candidate.lines))
-        if candidate.is_repeat or any(service.ask(IsKnown(lines)) for lines in roles):
+        if candidate.is_repeat or service.ask(IsKnown(candidate.lines)):
             job = _job([candidate], frozenset({("another payload", recording.endpoint)}))
             yield candidate, replace(job, followers=(), is_other_payload=True)
-
-
-def _as_partner(job: Job, candidate: Candidate) -> Job:
-    requests = [replace(request, is_partner=True) for request in job.requests]
-    features = job.features if job.is_other_payload else candidate.lines
-    return replace(job, requests=requests, followers=(), features=_of_partner(features))
-
-
-def _of_partner(features: Features) -> Features:
-    """Return the features of a partner.
-
-    A partner is not examined, so it must not stand in for a request that does the same.
-    """
-    return frozenset(("partner", feature) for feature in features)
 
 
 def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:
@@ -228,9 +201,10 @@ def _branches(candidates: Sequence[Candidate], job: Job) -> Iterator[list[Channe
 
 
 def _job(candidates: Sequence[Candidate], features: Features) -> Job:
+    is_examined = not all(candidate.recording.is_partner for candidate in candidates)
     return Job(
         requests=[candidate.recording for candidate in candidates],
-        followers=[follower.recording for follower in candidates[0].followers],
+        followers=[follower.recording for follower in candidates[0].followers if is_examined],
         features=features,
         is_set_up=any(candidate.is_set_up for candidate in candidates),
         memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs

@@ -3,7 +3,7 @@
 import contextlib
 import threading
 from collections import Counter
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
 from posix import getpid  # tests may replace that of `os`
@@ -55,8 +55,13 @@ class Recorder:
         functions: Sequence[str] = (),
         max_alike: int = 2,
         keeps_readers: bool = False,
+        follow: Callable[[RequestTrace], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
     ) -> None:
-        """Create a recorder that keeps up to ``max_alike`` requests of one test with the same features."""
+        """Create a recorder that keeps up to ``max_alike`` requests of one test with the same features.
+
+        Each unit runs within the context that ``follow`` returns for its trace.
+        """
+        self._follow = follow
         self._endpoints = endpoints or EndpointFilter()
         self._functions = functions
         self._max_alike = max_alike
@@ -208,7 +213,7 @@ class Recorder:
         self._own_trace.set(trace)
         unflushed = None
         try:
-            with contextlib.ExitStack() as stack:
+            with self._follow(trace), contextlib.ExitStack() as stack:
                 try:
                     stack.enter_context(noticing_set_up())
                     unflushed = UnflushedChanges()

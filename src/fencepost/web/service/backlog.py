@@ -10,6 +10,7 @@ Invariants
 - Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
 - Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
+- A partner is replayed once, for its footprint. It waits until a pair may need that, or until it takes up room.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
 - The trials of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
 - Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
@@ -21,7 +22,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from fencepost.web.data.channel import Channel
@@ -112,6 +113,9 @@ class Backlog:
         self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
         """The features of the requests that were left out because others had them, by endpoint."""
         self._pool = Pool(options.max_pairs)
+        self._has_pool = options.max_pairs != 0
+        self._needs_partners = False
+        """Whether a request that is no partner has come for the pool."""
         self._readers = Readers()
         self._fix_search = FixSearch() if options.tries_fixes else None
         self._newcomers: dict[int, Member] = {}
@@ -137,12 +141,20 @@ class Backlog:
 
     def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         with self._changed:
-            if job.joins_pool and checkpoints:
-                own, *checkpoints = checkpoints
-                member = Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
-                self._newcomers[self._numbers + 1] = member
             if job.is_pair and not job.is_rivalry:
                 self._pool.exclude(job.pair)
+            if job.is_partner and not job.is_other_payload:
+                self._deduplicator.leave_out(job.features)
+                job = replace(job, features=frozenset({("partner", self._numbers)}))
+            if job.is_partner and not (job.joins_pool and self._has_pool):
+                for checkpoint in checkpoints:
+                    checkpoint.close()
+                return
+            if job.joins_pool and checkpoints:
+                own, *checkpoints = checkpoints
+                self._add_newcomer(
+                    self._numbers + 1, Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
+                )
             self._open_job(job, checkpoints)
             self._update()
 
@@ -155,12 +167,16 @@ class Backlog:
         with self._changed:
             self._numbers += 1
             member = Member(recording, checkpoint, memory_bytes=0, is_other_payload=True, footprint=Footprint())
-            self._newcomers[self._numbers] = member
+            self._add_newcomer(self._numbers, member)
             self._update()
 
     def note_end_of_tests(self) -> None:
         with self._changed:
             self._have_tests_ended = True
+            for open_job in list(self._open):
+                if open_job.job.is_partner and open_job.examiner is None and not self._needs_partners:
+                    self._remove(open_job)
+                    self._deduplicator.withdraw(open_job.number, open_job.job.features)
             self._update()
 
     def take(self, examiner: int) -> OpenJob:
@@ -181,11 +197,7 @@ class Backlog:
             taken.is_running = False
             taken.state = state
             if not taken.stages:
-                # One footprint is enough for a partner. Of the other payloads, a few more get a turn.
-                is_surveyed = taken.job.is_partner and not taken.job.is_other_payload and state.footprint is not None
-                self._deduplicator.settle(
-                    taken.number, taken.job.features, is_examined=state.is_examined or is_surveyed
-                )
+                self._deduplicator.settle(taken.number, taken.job.features, is_examined=state.is_examined)
                 if taken.number in self._newcomers:
                     self._newcomers[taken.number].footprint = state.footprint
             taken.stages += 1
@@ -224,6 +236,8 @@ class Backlog:
             for name, features in self._passed_over.items():
                 if self._deduplicator.has_failed(frozenset(features)) and not results.endpoint(name).obstacles:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
+                if features & self._deduplicator.left_out:
+                    _count_as_unaffected(name, results)
             leave_to_callers(results)
             if self._fix_search:
                 results.fixes = self._fix_search.fixes
@@ -232,6 +246,10 @@ class Backlog:
     @property
     def _working(self) -> list[OpenJob]:
         return [each for each in self._open if not each.awaits_readers]
+
+    def _add_newcomer(self, number: int, member: Member) -> None:
+        self._newcomers[number] = member
+        self._needs_partners |= not member.recording.is_partner
 
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
@@ -282,7 +300,10 @@ class Backlog:
             is_rivalry=rivalry is not None,
             memory_bytes=sum(member.memory_bytes for member in members),
         )
-        self._open_job(job, [branch_of(member.checkpoint) for member in members])
+        if job.is_partner:
+            self._deduplicator.leave_out(job.features)
+        else:
+            self._open_job(job, [branch_of(member.checkpoint) for member in members])
 
     def _plan_reviews(self) -> None:
         """Let the jobs go on whose notes are left out, and the others once no reader and no note can come any more."""
@@ -304,6 +325,8 @@ class Backlog:
 
     def _is_ready(self, open_job: OpenJob, examiner: int) -> bool:
         if open_job.examiner is None:
+            if open_job.job.is_partner and not (self._needs_partners or self._is_full(self._working)):
+                return False
             return self._need_for(open_job) is Need.NEEDED
         return open_job.examiner == examiner and not open_job.is_running
 
@@ -354,6 +377,14 @@ class Backlog:
             obstacle = Unsuitable(CUT_SHORT) if open_job.stages or open_job.job.is_pair else Unreached(NOT_REACHED)
             results.endpoint(open_job.job.endpoint).add_obstacle(obstacle)
         return results
+
+
+def _count_as_unaffected(name: str, results: Results) -> None:
+    """Take an endpoint out of the results if partners have stood in for all of its requests."""
+    results.edits.unaffected.add(name)
+    endpoint = results.endpoints.get(name)
+    if endpoint and not (endpoint.is_examined or endpoint.obstacles):
+        del results.endpoints[name]
 
 
 class _WaitBudget:

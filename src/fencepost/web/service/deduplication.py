@@ -28,6 +28,8 @@ class Deduplicator:
     """Tracks which jobs have each feature, and which of them were examined. Jobs are numbered as they arrive."""
 
     def __init__(self) -> None:
+        self.left_out: set[Hashable] = set()
+        """The features that only partners have had."""
         self._jobs_by_feature: defaultdict[Hashable, list[int]] = defaultdict(list)
         self._examined: set[Hashable] = set()
         self._succeeded: set[int] = set()
@@ -64,6 +66,14 @@ class Deduplicator:
             self._examined |= features
         else:
             self._failed.add(number)
+
+    def leave_out(self, features: Features) -> None:
+        """Take note of a job that a full run would have, but ``--fencepost-changed`` does not examine.
+
+        It still stands in for later jobs. They would otherwise find old bugs that no full run has ever shown.
+        """
+        self.left_out |= {feature for feature in features - self._examined if not self._jobs_by_feature[feature]}
+        self._examined |= self.left_out
 
     def has_failed(self, features: Features) -> bool:
         """Return whether one of these was tried, and is not examined."""

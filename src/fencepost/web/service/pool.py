@@ -14,8 +14,8 @@ Invariants
 ----------
 - The choice depends only on the order in which the requests are added.
 - Two endpoints are paired at most once.
-- Two partners have no conflict. They still add to the budget, so it is no smaller than in a full run.
-- Each pair with a conflict is chosen, or is counted in ``left_out``.
+- Partners are chosen like any other request, so ``--fencepost-changed`` races no pair that a full run leaves out.
+- Each pair with a conflict is chosen, or is counted in ``left_out``, unless both of its requests are partners.
 """
 
 from collections import Counter
@@ -121,7 +121,7 @@ class Pool:
         assert member.footprint is not None  # without one, a request does not get here
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
-            if _conflicts(entry, earlier):
+            if not (entry.is_partner and earlier.is_partner) and _conflicts(entry, earlier):
                 self._seen.add(pair_of(entry.endpoint, earlier.endpoint))
         for other, earlier in self._members.items():
             if found := _conflicts(entry, earlier):
@@ -167,7 +167,6 @@ class Pool:
     def _take(self, chosen: list[tuple[Choice, Conflict]]) -> Iterator[Choice]:
         for choice, conflict in chosen:
             assert _pair(choice) not in self._taken, "two endpoints are paired at most once"
-            assert not all(member.recording.is_partner for member in choice), "two partners have no conflict"
             self._turns[conflict] += 1
             self._taken.add(_pair(choice))
             yield choice
@@ -179,8 +178,6 @@ class Pool:
 
 
 def _contested_by(accepted: Member, other: Member) -> Column | None:
-    if accepted.recording.is_partner and other.recording.is_partner:
-        return None
     if not asks_for_something_else(accepted.recording, other.recording):
         return None
     assert accepted.footprint is not None  # without one, a request does not join the pool
@@ -208,8 +205,6 @@ def _pair(choice: Choice) -> Pair:
 
 
 def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
-    if one.is_partner and other.is_partner:
-        return []
     if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
         return []  # a task cannot start before it is enqueued
     if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):

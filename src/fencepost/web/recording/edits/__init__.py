@@ -1,5 +1,6 @@
-"""``--fencepost-changed``: tells which tests cannot reach the code that differs from a Git revision.
+"""``--fencepost-changed``: tells which requests cannot reach anything that differs from a Git revision.
 
-``git`` lists the files, and ``functions`` compares two versions of a module. ``impact`` has the design: it follows the
-``references`` to the changed functions. ``watch`` then sees which tests enter that code, by means of ``marks``.
+``git`` lists the changed files, and ``files`` says of what sort each is. ``definitions`` divides a module into parts,
+and compares two versions. ``impact`` has the design: it follows the ``references`` to the changed parts, as far as the
+``conventions`` of the frameworks allow. ``watch`` then sees which requests use one of those, by means of ``marks``.
 """

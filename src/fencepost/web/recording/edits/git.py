@@ -2,7 +2,7 @@
 
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -15,15 +15,24 @@ class WorkingTree:
     """The files of a repository, by their paths from its root."""
 
     root: Path
-    modules: Sequence[str]
-    """All Python files."""
-    changed: Mapping[str, bytes]
-    """The changed files, each with its old source. That is empty unless it is a Python file that the revision has."""
+    commit: str
+    """The revision with which they are compared."""
+    files: Sequence[str]
+    """The files that Git does not ignore, and the deleted ones."""
+    changed: Sequence[str]
+    added: Collection[str]
+    """The changed files that the revision does not have."""
 
     def read(self, file: str) -> bytes:
         """Return the current content, which is empty for a deleted file."""
         path = self.root / file
         return path.read_bytes() if path.is_file() else b""
+
+    def read_old(self, file: str) -> bytes:
+        """Return the content at the revision, which is empty for an added file."""
+        if file in self.added or (self.root / file).is_dir():  # a directory is a submodule
+            return b""
+        return _git(self.root, "cat-file", "blob", f"{self.commit}:{file}")
 
 
 def working_tree(revision: str, directory: Path) -> WorkingTree:
@@ -39,10 +48,8 @@ def working_tree(revision: str, directory: Path) -> WorkingTree:
     old = _names(_git(root, *diff, "--diff-filter=a", commit, "--"))
     new = _names(_git(root, *diff, "--diff-filter=A", commit, "--"))
     new += _names(_git(root, "ls-files", "-z", "--others", "--exclude-standard"))
-    sources = {name: _git(root, "cat-file", "blob", f"{commit}:{name}") for name in old if name.endswith(".py")}
-    changed = {name: sources.get(name, b"") for name in sorted({*old, *new})}
-    files = {*changed, *_names(_git(root, "ls-files", "-z", "--recurse-submodules"))}
-    return WorkingTree(root.resolve(), sorted(name for name in files if name.endswith(".py")), changed)
+    files = {*old, *new, *_names(_git(root, "ls-files", "-z", "--recurse-submodules"))}
+    return WorkingTree(root.resolve(), commit, sorted(files), sorted({*old, *new}), set(new) - set(old))
 
 
 def _names(output: bytes) -> list[str]:

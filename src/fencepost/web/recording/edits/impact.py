@@ -1,78 +1,99 @@
 """Works out from the source which code can lead to an edit.
 
-That a test has not run a changed function proves little, because a replay takes other paths: it commits, loses a race,
-and talks to PostgreSQL. But each of those paths branches off in code that the test does run. So a top-level function or
-class is *affected* if it has changed, or if it mentions an affected one. A test that enters none cannot reach the edit.
+That a request has not run a changed function in its test proves little, because a replay takes other paths: it commits,
+loses a race, and talks to PostgreSQL. But each of those paths branches off in code that the request does run. So a
+definition is *affected* if it has changed, or if it mentions an affected one. A request that runs no affected function,
+takes no affected route, renders no affected template and queries the table of no affected model cannot reach the edit.
 
-That holds only for code that is reached by its name. Anything else *escapes*, and then every test is affected.
+That holds only for code that is reached by its name, or by one of the ``conventions``. Anything else *escapes*, and
+then every request is affected.
+
+Models and templates are *data*: nearly all code leads to some. So what merely uses affected data never escapes, and
+counts only if a request runs it. An error handler that renders an edited template does not affect every request.
 
 Invariants
 ----------
-- Each edit is to a function or to an inert file, or it escapes.
-- Each affected statement is an entry point, or is used only by other affected statements, or it escapes.
-- The lists of inert files and of entry points allow narrowing. What they lack costs time, but no finding.
+- Each changed file is inert, or its changed definitions are affected, or it escapes.
+- All users of an affected definition are affected. The exceptions are a model that only has a relation to an affected
+  one, and a test that uses data or a method of a model, since no test is replayed.
+- A definition that may call changed code has known users, or is a view, a task or a hook of a sender, or it escapes.
 """
 
 import ast
+import contextlib
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
-from pathlib import PurePosixPath
+from functools import cached_property
 
-from fencepost.web.recording.edits.functions import (
-    Function,
-    changed_functions,
-    last_name,
-    parse,
-    registering_decorators,
-)
+from fencepost.web.recording.edits import conventions, files
+from fencepost.web.recording.edits.definitions import Definition, Kind, definitions_in, differing, last_name, parse
 from fencepost.web.recording.edits.git import WorkingTree
-from fencepost.web.recording.edits.references import References, Statement, module_of
+from fencepost.web.recording.edits.modules import Module, Modules, module_of
+from fencepost.web.recording.edits.references import References, template
 
-_INERT_FILES = (
-    *("*.md", "*.rst", "LICENSE*", ".gitignore"),
-    *("*.css", "*.scss", "*.js", "*.jsx", "*.ts", "*.tsx", "*.vue", "*.ico", "*.jpg", "*.png", "*.svg"),
-    *("*.log", "*.pyc", ".coverage", ".coverage.*"),
-)
-"""Documentation, what only a browser reads, and what a test run leaves behind."""
-_SHARED_MODULES = frozenset({"alembic", "migrations", "models", "settings"})
-"""Modules and packages that a framework uses on behalf of any request."""
-_MODEL_NAMES = frozenset({"Column", "Model", "Relationship", "mapped_column"})
-"""The names that suggest that a class is a model. A relation yields its instances to code that never names it."""
-_ROUTE_NAMES = ({"urlpatterns"}, {"as_view"}, {"router", "register"})
-_ENTRY_DECORATORS = frozenset(
-    {"api_route", "delete", "get", "patch", "post", "put", "route"}
-    | {"actor", "command", "db_periodic_task", "db_task", "job", "periodic_task", "shared_task", "task"}
-)
+_MARKED = (Kind.FUNCTION, Kind.CLASS, Kind.MODEL, Kind.METHOD, Kind.ROUTE)
+"""The kinds that a request can be seen to use. The others count through their users."""
+_DATA = (Kind.MODEL, Kind.FIELD, Kind.TEMPLATE)
 
 
 @dataclass
 class Impact:
-    """What the edits can affect. Files are relative to the root of the repository."""
+    """What the edits can affect. Files are relative to the root of the repository.
+
+    Each mapping of affected things has, as its values, the name of an edit that affects the key.
+    """
 
     reason_for_all: str = ""
-    """Why the edits may affect any test, or empty."""
+    """Why the edits may affect any request, or empty."""
+    reasons_on_import: dict[str, str] = field(default_factory=dict)
+    """Further such reasons, each of which holds once the tests import a file. A script, say, is never imported."""
     functions: set[str] = field(default_factory=set)
     """The changed functions of the application, as ``file::function``."""
-    code: dict[str, set[str]] = field(default_factory=dict)
-    """The affected functions and classes of the application, by file."""
-    entry_points: set[str] = field(default_factory=set)
-    """The affected functions and classes with which a unit begins, as ``file::name``."""
-    tests: set[str] = field(default_factory=set)
-    """The affected tests, each as ``file`` or ``file::name``."""
-    fixtures: set[str] = field(default_factory=set)
+    code: dict[Definition, str] = field(default_factory=dict)
+    """The affected functions, classes, models and routes of the application."""
+    callers: set[Definition] = field(default_factory=set)
+    """The part of that which has changed or may call changed code, and does not only use a model or a template."""
+    views: set[Definition] = field(default_factory=set)
+    """The affected classes whose methods a framework calls for a request or a command."""
+    templates: dict[str, str] = field(default_factory=dict)
+    tables: dict[str, str] = field(default_factory=dict)
+    """The words of the changed migrations, which may be tables that have no model."""
+    tests: dict[str, str] = field(default_factory=dict)
+    """The affected tests, each as ``file``, ``file::name`` or ``Class.method``."""
+    fixtures: dict[str, str] = field(default_factory=dict)
 
 
 def impact_of(tree: WorkingTree, test_patterns: Sequence[str], unit_functions: Sequence[str] = ()) -> Impact:
     """Return what the edits can affect. ``unit_functions`` has the paths of ``fencepost_functions``."""
-    try:
-        return _Analysis(tree, test_patterns, unit_functions).run()
-    except _Escape as escape:
-        return Impact(reason_for_all=str(escape))
+    return _Analysis(tree, test_patterns, unit_functions).run()
 
 
-class _Escape(Exception):
-    """An edit may affect any test. The message says why."""
+@dataclass(frozen=True)
+class _Step:
+    """An affected definition, and how the search has got there."""
+
+    definition: Definition
+    edit: Definition
+    used: Definition | None = None
+    """The affected definition that this one uses, or None if this one has changed itself."""
+    is_through_data: bool = False
+    """Whether a model or a template lies on the way from the edit."""
+    is_former: bool = False
+    """Whether the definition is that of the revision, and is gone or different now."""
+
+    @property
+    def state(self) -> Hashable:
+        """A key that is equal for two steps if the same ones follow them."""
+        used = self.used if self.definition.kind is Kind.VARIABLE else self.used and self.used.kind
+        return self.definition, used, self.is_through_data
+
+    def to(self, definitions: Iterable[Definition]) -> list["_Step"]:
+        is_through_data = self.is_through_data or self.definition.kind in _DATA
+        return [_Step(each, self.edit, self.definition, is_through_data) for each in definitions]
+
+    def uses(self, *kinds: Kind) -> bool:
+        return self.used is not None and self.used.kind in kinds
 
 
 class _Analysis:
@@ -82,133 +103,231 @@ class _Analysis:
         self._tree = tree
         self._test_patterns = test_patterns
         self._unit_functions = {path.replace(":", ".").rpartition(".")[2] for path in unit_functions}
-        self._references = References()
+        self._modules = Modules(tree.files)
         self._impact = Impact()
 
     def run(self) -> Impact:
-        files = [file for file in self._tree.changed if not _matches(file, _INERT_FILES)]
-        tests = [file for file in files if self._is_test_file(file)]
-        edits = [(file, name) for file in files if file not in tests for name in sorted(self._edits_in(file))]
-        if tests or edits:
-            self._read_project()
-        for file in tests:
-            self._escape(file, f"{file} has changed")
-        seen: set[Statement] = set()
-        for file, name in edits:
-            self._follow(file, name, seen)
+        queue = deque(step for file in self._tree.changed if not files.is_inert(file) for step in self._edits_in(file))
+        seen = set()
+        while queue:
+            step = queue.popleft()
+            if step.state not in seen:
+                seen.add(step.state)
+                is_test_code = self._is_test_code(step.definition.file)
+                queue += self._follow_test_code(step) if is_test_code else self._follow(step)
         return self._impact
 
-    def _edits_in(self, file: str) -> set[str]:
-        if not file.endswith(".py"):
-            raise _Escape(f"{file} has changed")
-        old = parse(self._tree.changed[file])
-        new = parse(self._tree.read(file))
-        functions = changed_functions(old, new) if old and new else None
-        # Even an empty file can matter: it makes a directory a package.
-        if functions is None or not (self._tree.root / file).exists():
-            raise _Escape(f"{file} has changed outside of its functions")
-        return functions
+    @cached_property
+    def _references(self) -> References:
+        found = {}
+        for file in self._tree.files:
+            if files.is_template(file):
+                found[file] = [template(file, self._tree.read(file).decode(errors="replace"))]
+            elif file.endswith(".py"):
+                with contextlib.suppress(SyntaxError):
+                    found[file] = self._definitions(file, self._tree.read(file))
+        in_requests = {file: each for file, each in found.items() if not conventions.is_migration(each)}
+        return References(in_requests, self._modules)
 
-    def _read_project(self) -> None:
-        for file in self._tree.modules:
-            if module := parse(self._tree.read(file)):
-                self._references.add(file, module)
+    def _definitions(self, file: str, source: bytes) -> list[Definition]:
+        return definitions_in(file, parse(source), self._modules)
 
-    def _follow(self, file: str, function: str, seen: set[Statement]) -> None:
-        """Add all that leads to a changed function."""
-        place = f"{file}::{function}"
-        self._impact.functions.add(place)
-        queue = deque(each for each in self._references.statements[file] if each.name == function.partition(".")[0])
-        while queue:
-            statement = queue.popleft()
-            if statement in seen:
-                continue
-            seen.add(statement)
-            users = self._references.users_of(statement)
-            queue += users
-            add = self._add_test_code if self._is_test_code(statement.file) else self._add_application_code
-            if how := add(statement, users):
-                link = "" if str(statement) == place else f"can be reached from {statement}, which "
-                self._escape(statement.file, f"{place} has changed, and {link}{how}")
+    def _edits_in(self, file: str) -> list[_Step]:
+        if files.is_template(file):
+            definition = template(file)
+            return [_Step(definition, definition)]
+        old = self._tree.read_old(file)
+        new = self._tree.read(file)
+        if file.endswith(".py"):
+            try:
+                return self._edits_in_module(file, self._definitions(file, old), self._definitions(file, new))
+            except SyntaxError:
+                pass
+        if not files.is_new_version_number(file, old, new):
+            self._affect_all(f"{file}:{files.first_difference(old, new)} has changed, and any code may depend on that")
+        return []
 
-    def _add_application_code(self, statement: Statement, users: Sequence[Statement]) -> str | None:
-        """Return how the statement escapes, if it does."""
-        node = statement.node
-        if _is_shared(statement):
-            return "belongs to the models or the settings"
-        if not isinstance(node, Function | ast.ClassDef):
-            return None if _is_route(statement) else "runs on import"
-        self._impact.code.setdefault(statement.file, set()).add(node.name)
-        if _is_entry_point(node, users) or node.name in self._unit_functions:
-            self._impact.entry_points.add(str(statement))
-            return None
-        return _call_without_name(node, [user for user in users if not self._is_test_code(user.file)])
+    def _edits_in_module(self, file: str, old: Sequence[Definition], new: Sequence[Definition]) -> list[_Step]:
+        if not differing(new, old) and not differing(old, new):
+            return []
+        if conventions.is_migration([*old, *new]):
+            return self._edits_in_migration([*new, *old])
+        current = differing(self._references.definitions[file], old) if new else []
+        former = differing(old, new)
+        if not self._is_test_code(file):
+            self._impact.functions |= _changed_functions(current, former)
+        return [*(_Step(each, each) for each in current), *(_Step(each, each, is_former=True) for each in former)]
 
-    def _add_test_code(self, statement: Statement, users: Sequence[Statement]) -> str | None:
-        """Like ``_add_application_code``. This code needs no marks, since pytest tells which of it a test uses."""
-        node = statement.node
-        if not isinstance(node, Function | ast.ClassDef):
-            return "runs on import"
-        self._impact.tests.add(str(statement))
-        if _is_fixture(node):
-            self._impact.fixtures.add(node.name)
-            return None
-        return None if node.name.lower().startswith("test") else _call_without_name(node, users)
+    def _edits_in_migration(self, definitions: Sequence[Definition]) -> list[_Step]:
+        migration = Definition(definitions[0].file, Kind.STATEMENT, definitions[-1].node)
+        words = conventions.words_of_migration(definitions)
+        self._impact.tables |= dict.fromkeys(words, migration.file)
+        models = [
+            model
+            for model in self._references.of_kind(Kind.MODEL)
+            if conventions.is_named_in_migration(model, self._references.members_of(model), words)
+        ]
+        if not models and any(name.startswith(("Run", "execute")) for each in definitions for name in each.names):
+            self._affect_all(f"{migration.location} has changed, and is a migration that names no model")
+        return [_Step(model, migration, migration) for model in models]
 
-    def _escape(self, file: str, reason: str) -> None:
-        """Give up on following an edit. That affects all tests, or only those of a test file that nothing imports."""
-        if not self._is_test_file(file) or module_of(file) in self._references.imported:
-            raise _Escape(reason)
-        self._impact.tests.add(file)
+    def _follow(self, step: _Step) -> list[_Step]:
+        """Take note of an affected definition of the application, and return the steps to what that affects."""
+        definition = step.definition
+        if definition.kind is Kind.TEMPLATE:
+            self._impact.templates.setdefault(definition.file, str(step.edit))
+        elif definition.kind in _MARKED and not step.is_former:
+            self._impact.code.setdefault(definition, str(step.edit))
+            if not step.is_through_data:
+                self._impact.callers.add(definition)
+        match definition.kind:
+            case Kind.FUNCTION | Kind.CLASS:
+                return step.to(self._callers_of(step))
+            case Kind.MODEL | Kind.METHOD | Kind.FIELD:
+                return step.to(self._users_of_model(step))
+            case Kind.VARIABLE | Kind.IMPORT:
+                return step.to(self._readers_of(step))
+            case Kind.STATEMENT:
+                return step.to(self._targets_of(step))
+            case Kind.TEMPLATE | Kind.ROUTE:
+                return step.to(self._references.users_of(definition))
+
+    def _callers_of(self, step: _Step) -> list[Definition]:
+        definition = step.definition
+        users = self._references.users_of(definition)
+        is_view = conventions.is_view(definition, users)
+        if not is_view:  # `redirect("checkout")` does not call that view
+            users += self._references.with_string(definition.name)
+        if is_view or conventions.is_task(definition) or definition.name in self._unit_functions:
+            if definition.kind is Kind.CLASS:
+                self._impact.views.add(definition)
+            return users
+        if names := conventions.names_in_templates(definition):
+            return users + self._templates_with(names)
+        decorators = conventions.registering_decorators(definition)
+        for decorator in decorators:
+            senders = self._senders_in(decorator)
+            if not senders:
+                self._escape(step, f"may be registered by @{last_name(decorator)}")
+            users += senders
+        if not (decorators or step.is_former or users):
+            self._escape(step, "has callers that the source does not show")
+        return users
+
+    def _users_of_model(self, step: _Step) -> list[Definition]:
+        """Return what is affected by a model, or by one of its members."""
+        definition = step.definition
+        references = self._references
+        users = references.users_of(definition)
+        if definition.kind is Kind.MODEL:
+            names = conventions.reverse_names(definition, references.members_of(definition))
+            return users + references.with_attribute({definition.name, *names})
+        model = [each for each in references.definitions.get(definition.file, ()) if each.name == definition.owner]
+        if definition.kind is Kind.FIELD:
+            return users if step.uses(Kind.MODEL) else model
+        return model if conventions.is_model_hook(definition) else users
+
+    def _readers_of(self, step: _Step) -> list[Definition]:
+        definition = step.definition
+        users = self._references.users_of(definition)
+        if step.used and conventions.routes_to(definition, step.used):
+            return []  # the view has its own marks
+        is_unread = all(user.name == definition.name for user in users) and "getLogger" not in definition.names
+        if module_of(definition.file) in self._settings_modules:
+            self._escape(step, "is a setting")
+        elif definition.kind is Kind.VARIABLE and is_unread and not step.is_former:
+            self._escape(step, "has readers that the source does not show")
+        return users
+
+    def _targets_of(self, step: _Step) -> list[Definition]:
+        """Return the views or the models to which a statement that runs on import applies."""
+        statement = step.definition
+        if names := conventions.names_in_templates(statement):
+            return self._templates_with(names)
+        if not conventions.is_view_registration(statement):
+            targets = self._senders_in(statement.node)
+        elif step.is_former:
+            return []
+        else:
+            kinds = [Kind.FUNCTION, Kind.CLASS] if step.used else [Kind.FUNCTION, Kind.CLASS, Kind.MODEL]
+            targets = [each for each in self._references.of_kind(*kinds) if each.name in statement.names]
+        if not targets:
+            self._escape(step, "runs on import")
+        return targets
+
+    def _follow_test_code(self, step: _Step) -> list[_Step]:
+        """Like ``_follow``. This code needs no marks, since pytest tells which of it a test uses."""
+        definition = step.definition
+        is_from_application = step.used is not None and not self._is_test_code(step.used.file)
+        if is_from_application and (step.is_through_data or step.uses(Kind.METHOD)):
+            return []
+        users = self._references.users_of(definition)
+        edit = str(step.edit)
+        is_test = definition.name.lower().startswith("test")
+        if definition.owner and is_test:
+            self._impact.tests.setdefault(f"{definition.owner}.{definition.name}", edit)
+        elif definition.owner:  # a member of a model that only the tests have
+            users += [each for each in self._references.definitions[definition.file] if each.name == definition.owner]
+        elif conventions.is_fixture(definition):
+            self._impact.fixtures.setdefault(definition.name, edit)
+        elif definition.kind is Kind.CLASS or (definition.kind is Kind.FUNCTION and is_test):
+            self._impact.tests.setdefault(str(definition), edit)
+        elif decorators := conventions.registering_decorators(definition):
+            self._escape(step, f"may be registered by @{last_name(decorators[0])}")
+        elif not definition.name:
+            self._escape(step, "runs on import")
+        elif not users and definition.kind is not Kind.IMPORT:
+            self._escape(step, "may be used by pytest")
+        return step.to(users)
+
+    def _templates_with(self, names: set[str]) -> list[Definition]:
+        return [each for each in self._references.with_attribute(names) if each.kind is Kind.TEMPLATE]
+
+    def _senders_in(self, subscription: ast.AST) -> list[Definition]:
+        names = conventions.senders_of(subscription)
+        candidates = self._references.of_kind(Kind.MODEL, Kind.VARIABLE) if names else []
+        return [each for each in candidates if each.name in names and conventions.is_sender(each)]
+
+    @cached_property
+    def _settings_modules(self) -> set[Module]:
+        return conventions.settings_modules(self._references, self._modules)
+
+    def _escape(self, step: _Step, how: str) -> None:
+        """Give up on following an edit. That affects all requests, or the tests of a file that nothing imports."""
+        if step.is_through_data:
+            return
+        file = step.definition.file
+        link = "" if step.definition is step.edit else f"can be reached from {_described(step.definition)}, which "
+        reason = f"{_described(step.edit)} has changed, and {link}{how}"
+        if self._is_test_file(file) and module_of(file) not in self._references.imported:
+            self._impact.tests.setdefault(file, str(step.edit))
+        elif self._may_run_unseen(file):
+            self._affect_all(reason)
+        else:
+            self._impact.reasons_on_import.setdefault(file, reason)
+
+    def _may_run_unseen(self, file: str) -> bool:
+        """Return whether a module can matter without being in ``sys.modules``, as with ``from_pyfile("config.py")``."""
+        is_deleted = not (self._tree.root / file).exists()
+        return is_deleted or self._is_test_code(file) or bool(self._references.naming_file(file))
+
+    def _affect_all(self, reason: str) -> None:
+        self._impact.reason_for_all = self._impact.reason_for_all or reason
 
     def _is_test_file(self, file: str) -> bool:
         """Return whether this is a test file. ``test_settings.py`` has the name of one, but no tests."""
-        if not _matches(file, self._test_patterns):
+        if not files.matches(file, self._test_patterns):
             return False
-        return b"def test" in (self._tree.read(file) or self._tree.changed.get(file, b""))
+        return b"def test" in (self._tree.read(file) or self._tree.read_old(file))
 
     def _is_test_code(self, file: str) -> bool:
-        return _matches(file, [*self._test_patterns, "conftest.py"])
+        return files.matches(file, ["conftest.py"]) or self._is_test_file(file)
 
 
-def _call_without_name(node: Function | ast.ClassDef, users: Sequence[Statement]) -> str | None:
-    """Return why something other than its users may call a definition, if so."""
-    if decorators := registering_decorators(node):
-        return f"may be registered by @{last_name(decorators[0])}"
-    if not users or any(map(_is_route, users)):
-        return "has callers that the source does not show"
-    return None
+def _changed_functions(current: Sequence[Definition], former: Sequence[Definition]) -> set[str]:
+    before = {(place, ast.dump(node)) for each in former for place, node in each.functions()}
+    return {place for each in current for place, node in each.functions() if (place, ast.dump(node)) not in before}
 
 
-def _is_entry_point(node: Function | ast.ClassDef, users: Sequence[Statement]) -> bool:
-    """Return whether this is a view, a task or a command. A framework calls those in a test as it does in a replay."""
-    is_routed = any(map(_is_route, users))
-    if isinstance(node, ast.ClassDef):
-        return is_routed or node.name == "Command"
-    takes_request = any(parameter.arg.endswith("request") for parameter in node.args.args[:1])
-    return (is_routed and takes_request) or any(last_name(each) in _ENTRY_DECORATORS for each in node.decorator_list)
-
-
-def _is_route(statement: Statement) -> bool:
-    has_code = any(isinstance(node, Function | ast.ClassDef | ast.Lambda) for node in ast.walk(statement.node))
-    return not has_code and any(names <= _names_in(statement.node) for names in _ROUTE_NAMES)
-
-
-def _is_fixture(node: Function | ast.ClassDef) -> bool:
-    """Return whether this is a fixture that has the name of its function."""
-    parts = [part for each in node.decorator_list if last_name(each) == "fixture" for part in ast.walk(each)]
-    return bool(parts) and not any(isinstance(part, ast.keyword) and part.arg == "name" for part in parts)
-
-
-def _is_shared(statement: Statement) -> bool:
-    if isinstance(statement.node, ast.ClassDef) and _MODEL_NAMES & _names_in(statement.node):
-        return True
-    return not _SHARED_MODULES.isdisjoint(PurePosixPath(statement.file).with_suffix("").parts)
-
-
-def _names_in(node: ast.AST) -> set[str]:
-    return set(map(last_name, ast.walk(node)))
-
-
-def _matches(file: str, patterns: Sequence[str]) -> bool:
-    return any(map(PurePosixPath(file).match, patterns))
+def _described(definition: Definition) -> str:
+    return f"{definition.location} ({definition.name})" if definition.name else definition.location

@@ -1,84 +1,156 @@
-"""Makes the affected code of a module report when it is entered.
+"""Makes the affected code of a module report when it is used.
 
 A profiler would slow down every call of every test. Instead, the module is compiled with one more statement at the
-start of each affected function, much as pytest rewrites assertions.
+start of each affected function, much as pytest rewrites assertions. An affected route is wrapped in a call.
 """
 
 import ast
-import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import astuple, dataclass
 from importlib.machinery import SourceFileLoader
 from types import CodeType, ModuleType
-from typing import Any
+from typing import Any, Protocol
 
 from fencepost.program.attributes import patch_permanently
-from fencepost.web.recording.edits.functions import Function
+from fencepost.web.recording.edits.definitions import Definition, Function, Kind
 from fencepost.web.recording.edits.impact import Impact
 
-NOTE_CALL = "@fencepost_note_call"
-"""A global of each marked module. No source can have this name."""
+MARKS = "_@fencepost_marks"
+"""The global through which a marked module reports. No source can have this name, and ``import *`` skips it."""
+
+_Position = tuple[int, int]
+"""The line and the column at which a node begins."""
+
+
+@dataclass(frozen=True)
+class Mark:
+    """A point in the affected code."""
+
+    place: str
+    """The function or the route."""
+    edit: str
+    """The edit that affects it."""
+    is_for_requests: bool
+    """Whether it matters only if a request passes it. Otherwise its code may also leave a callback behind."""
+
+
+class Observer(Protocol):
+    def note_mark(self, mark: Mark) -> None: ...
+
+    def note_model(self, model: type, edit: str) -> None: ...
 
 
 class MarkingLoader(SourceFileLoader):
     """A loader that neither reads nor writes cached bytecode."""
 
-    def __init__(self, original: SourceFileLoader, file: str, impact: Impact, note_call: Callable[[str], None]) -> None:
+    def __init__(self, original: SourceFileLoader, file: str, impact: Impact, observer: Observer) -> None:
         super().__init__(original.name, original.path)
-        self._file = file
         self._impact = impact
-        self._note_call = note_call
+        self._observer = observer
+        self._definitions = [each for each in impact.code if each.file == file]
+        self._marks: dict[_Position, Mark] = {}
+        for definition in self._definitions:
+            for place, node in definition.functions():
+                self._marks[_position_of(node)] = self._mark(definition, place)
+            if definition.kind is Kind.ROUTE:
+                self._marks[_position_of(definition.node)] = self._mark(definition, str(definition))
 
     def get_code(self, _name: str) -> CodeType:
         return self.source_to_code(self.get_data(self.path), self.path)
 
     def source_to_code(self, data: bytes, path: str) -> CodeType:  # type: ignore[override]  # it gets only a file's bytes
         """Compile a source with its marks. The trial of a fix calls this, too, to recognize the loaded functions."""
-        module = ast.parse(data, path)
-        for node in module.body:
-            if isinstance(node, Function | ast.ClassDef) and node.name in self._impact.code[self._file]:
-                _mark(node, f"{self._file}::")
+        module = _Marker(self._marks).visit(ast.parse(data, path))
         return compile(module, path, "exec", dont_inherit=True)
 
     def exec_module(self, module: ModuleType) -> None:
-        patch_permanently(module, NOTE_CALL, self._note_call, create=True)
+        patch_permanently(module, MARKS, _Reporter(self._observer), create=True)
         super().exec_module(module)
-        for name in self._impact.code[self._file]:
-            place = f"{self._file}::{name}"
-            value = vars(module).get(name)
-            if place in self._impact.entry_points and isinstance(value, type):
-                _mark_instances(value, functools.partial(self._note_call, place))
+        for definition in self._definitions:
+            value = vars(module).get(definition.name)
+            if definition.kind not in (Kind.CLASS, Kind.MODEL) or not isinstance(value, type):
+                continue
+            edit = self._impact.code[definition]
+            self._observer.note_model(value, edit)
+            if definition in self._impact.views:
+                _mark_instances(value, self._observer.note_mark, Mark(str(definition), edit, is_for_requests=True))
+
+    def _mark(self, definition: Definition, place: str) -> Mark:
+        return Mark(place, self._impact.code[definition], definition not in self._impact.callers)
 
 
-def _mark(node: ast.AST, prefix: str) -> None:
-    """Mark each function in a node. That includes nested ones, which may be called long after their definition."""
-    if isinstance(node, Function):
-        _insert_call(node, prefix + node.name)
-    if isinstance(node, Function | ast.ClassDef):
-        prefix += f"{node.name}."
-    for child in ast.iter_child_nodes(node):
-        _mark(child, prefix)
+@dataclass(frozen=True)
+class _Reporter:
+    """What the marked code calls, with the fields of a ``Mark``. Any module's reporter will do for any other."""
+
+    observer: Observer
+
+    def enter(self, mark: tuple[str, str, bool]) -> None:
+        """Report the call of a function."""
+        self.observer.note_mark(Mark(*mark))
+
+    def route(self, mark: tuple[str, str, bool], route: Any) -> Any:
+        """Return a route of Django, which now reports each path that matches."""
+        resolve = getattr(route, "resolve", None)
+        if resolve is None:  # it only has the name of a route, so it counts as code that has run on import
+            self.enter(mark)
+            return route
+
+        def resolve_and_report(path: str) -> object:
+            match = resolve(path)
+            if match:
+                self.enter(mark)
+            return match
+
+        patch_permanently(route, "resolve", resolve_and_report)
+        return route
 
 
-def _insert_call(function: Function, place: str) -> None:
-    index = 0 if ast.get_docstring(function) is None else 1
-    call = ast.Expr(ast.Call(ast.Name(NOTE_CALL, ast.Load()), [ast.Constant(place)], []))
+class _Marker(ast.NodeTransformer):
+    """Adds the calls of a ``_Reporter`` to a module."""
+
+    def __init__(self, marks: Mapping[_Position, Mark]) -> None:
+        self._marks = marks
+
+    def visit_FunctionDef(self, node: Function) -> Function:
+        self.generic_visit(node)
+        if mark := self._marks.get(_position_of(node)):
+            index = 0 if ast.get_docstring(node) is None else 1
+            neighbor = node.body[min(index, len(node.body) - 1)]
+            node.body.insert(index, ast.copy_location(ast.Expr(_call("enter", mark, neighbor)), neighbor))
+        return node
+
+    def visit_AsyncFunctionDef(self, node: ast.AsyncFunctionDef) -> Function:
+        return self.visit_FunctionDef(node)
+
+    def visit_Call(self, node: ast.Call) -> ast.Call:
+        self.generic_visit(node)
+        mark = self._marks.get(_position_of(node))
+        if mark is None:
+            return node
+        call = _call("route", mark, node)
+        call.args.append(node)
+        return call
+
+
+def _position_of(node: ast.stmt | ast.expr) -> _Position:
+    return node.lineno, node.col_offset
+
+
+def _call(method: str, mark: Mark, location: ast.AST) -> ast.Call:
+    function = ast.Attribute(ast.Name(MARKS, ast.Load()), method, ast.Load())
+    call = ast.Call(function, [ast.Tuple(list(map(ast.Constant, astuple(mark))), ast.Load())], [])
     for node in ast.walk(call):
-        ast.copy_location(node, function.body[min(index, len(function.body) - 1)])
-    function.body.insert(index, call)
+        ast.copy_location(node, location)
+    return call
 
 
-def _mark_instances(cls: Any, note_call: Callable[[], None]) -> None:
-    """Make a class report each new instance.
+def _mark_instances(cls: Any, note_mark: Callable[[Mark], None], mark: Mark) -> None:
+    """Make a class report each use of an instance, since a view or a command may inherit every method that it runs."""
+    own = vars(cls).get("__getattribute__")
 
-    A view or a command may inherit every method that its test runs, but each unit creates an instance.
-    """
-    if not (hasattr(cls, "as_view") or hasattr(cls, "run_from_argv")):
-        note_call()  # no other class is known to work that way, so it counts as used by the import
-    elif "__init__" not in vars(cls):
+    def get_attribute(self: Any, name: str) -> Any:
+        note_mark(mark)
+        return own(self, name) if own else super(cls, self).__getattribute__(name)
 
-        @functools.wraps(cls.__init__)
-        def initialize(self: Any, /, *arguments: Any, **options: Any) -> None:
-            note_call()
-            super(cls, self).__init__(*arguments, **options)
-
-        patch_permanently(cls, "__init__", initialize)
+    patch_permanently(cls, "__getattribute__", get_attribute)

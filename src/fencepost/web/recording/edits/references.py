@@ -1,127 +1,180 @@
-"""Finds the top-level statements of a project that may refer to a function or a class.
+"""Finds the definitions of a project that may refer to a given one.
 
-A module is known only by the last part of its name, and scopes are ignored. That finds too many references, which is
-safe, and needs no knowledge of ``sys.path``.
+Scopes are ignored, and a member of a model is known only by its own name. That finds too many references, which is
+safe, and needs no knowledge of types.
 """
 
 import ast
 import re
 from collections import defaultdict
-from collections.abc import Iterator
-from dataclasses import dataclass
-from pathlib import PurePath
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.web.recording.edits.functions import Function, last_name
+from fencepost.web.recording.edits.definitions import Definition, Function, Kind
+from fencepost.web.recording.edits.files import is_path_of
+from fencepost.web.recording.edits.modules import Module, Modules, module_of
 
 _ANY = "*"
-_DOTTED_PATH = re.compile(r"(?:(\w+)[.:])*(\w+)")
+_DOTTED_PATH = re.compile(r"\w+(?:[.:]\w+)*")
+_TEMPLATE_CODE = re.compile(r"\{\{.*?\}\}|\{%.*?%\}", re.DOTALL)
+_QUOTED = re.compile(r"""["']([^"'\s]+)["']""")
 
 
 class _Symbol(NamedTuple):
-    """A name in a module. Either may be ``_ANY``."""
+    """A name in a module, or ``_ANY`` of its names."""
 
-    module: str
+    module: Module
     name: str
 
 
-@dataclass(frozen=True)
-class Statement:
-    """A statement at the top level of a module. A class is one statement, with all of its methods."""
-
-    file: str
-    node: ast.stmt
-
-    @property
-    def name(self) -> str:
-        """The name that it defines, if any."""
-        if isinstance(self.node, ast.Assign):
-            return last_name(self.node.targets[0])
-        return self.node.name if isinstance(self.node, Function | ast.ClassDef) else ""
-
-    def __str__(self) -> str:
-        if isinstance(self.node, Function | ast.ClassDef):
-            return f"{self.file}::{self.name}"
-        return f"{self.file}:{self.node.lineno}"
-
-
-def module_of(file: str) -> str:
-    """Return the last part of the name under which a file is imported."""
-    path = PurePath(file)
-    return path.parent.name if path.stem == "__init__" else path.stem
+def template(file: str, text: str = "") -> Definition:
+    """Return the definition of a template. Its source is made of the names and strings within its tags."""
+    code = " ".join(_TEMPLATE_CODE.findall(text))
+    strings = [ast.Constant(each) for each in sorted(set(_QUOTED.findall(code)))]
+    names = [ast.Name(each) for each in sorted(set(re.findall(r"\w+", _QUOTED.sub("", code))))]
+    return Definition(file, Kind.TEMPLATE, ast.List([*strings, *names], ast.Load(), lineno=1))
 
 
 class References:
-    """An index of the names that each statement mentions."""
+    """An index of the names that each definition mentions."""
 
-    def __init__(self) -> None:
-        self.statements: dict[str, list[Statement]] = {}
-        """The top-level statements, by file."""
-        self.imported: set[str] = set()
+    def __init__(self, definitions: Mapping[str, Sequence[Definition]], modules: Modules) -> None:
+        self.definitions = definitions
+        """The definitions, by file."""
+        self.imported: set[Module] = set()
         """The modules that an import statement may name."""
-        self._users: defaultdict[_Symbol, list[Statement]] = defaultdict(list)
-        self._aliases: defaultdict[_Symbol, set[_Symbol]] = defaultdict(set)
-        self._module_aliases: defaultdict[str, set[str]] = defaultdict(set)
-        """The modules that have all names of a given module, because of ``import *`` or ``as``."""
+        self.star_importers: defaultdict[Module, set[Module]] = defaultdict(set)
+        """The modules that have all names of a given one, because of ``import *``."""
+        self._modules = modules
+        self._copies: defaultdict[_Symbol, set[_Symbol]] = defaultdict(set)
+        """The names to which ``from`` has bound a given one."""
+        self._bound_modules: defaultdict[_Symbol, set[Module]] = defaultdict(set)
+        """The modules for which a name stands."""
+        self._by_symbol: defaultdict[_Symbol, list[Definition]] = defaultdict(list)
+        self._by_attribute: defaultdict[str, list[Definition]] = defaultdict(list)
+        self._by_string: defaultdict[str, list[Definition]] = defaultdict(list)
 
-    def add(self, file: str, tree: ast.Module) -> None:
-        imports = [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
-        for node in imports:
-            self._add_import(file, node)
-        imported = {alias.asname or alias.name.rpartition(".")[2] for node in imports for alias in node.names}
-        self.statements[file] = [Statement(file, node) for node in tree.body]
-        for statement in self.statements[file]:
-            if statement.name != "__all__":
-                for symbol in set(_mentions(statement, imported)):
-                    self._users[symbol].append(statement)
+        everything = self.of_kind(*Kind)
+        for definition in everything:
+            self._add_imports(definition)
+        for symbol, bound in list(self._bound_modules.items()):
+            for alias in self._with_aliases(symbol):
+                self._bound_modules[alias] |= bound
+        for definition in everything:
+            self._add_mentions(definition)
 
-    def users_of(self, statement: Statement) -> list[Statement]:
-        """Return the other statements that may refer to what this one defines."""
-        if not statement.name:
+    def of_kind(self, *kinds: Kind) -> list[Definition]:
+        return [each for definitions in self.definitions.values() for each in definitions if each.kind in kinds]
+
+    def members_of(self, model: Definition) -> list[Definition]:
+        return [each for each in self.definitions.get(model.file, ()) if each.owner == model.name]
+
+    def users_of(self, definition: Definition) -> list[Definition]:
+        """Return the other definitions that may refer to one: by a variable, an attribute, or a path in a string."""
+        if definition.kind is Kind.TEMPLATE:
+            return self.naming_file(definition.file)
+        if not definition.name:
             return []
-        users: set[Statement] = set()
-        for module, name in self._with_aliases(_Symbol(module_of(statement.file), statement.name)):
-            for symbol in (_Symbol(module, name), _Symbol(module, _ANY), _Symbol(_ANY, name)):
-                users.update(self._users[symbol])
-        return sorted(users - {statement}, key=str)
+        if definition.owner:
+            return self.with_attribute([definition.name])
+        aliases = self._with_aliases(_Symbol(module_of(definition.file), definition.name))
+        symbols = [*aliases, *(_Symbol(alias.module, _ANY) for alias in aliases)]
+        return _in_order(user for symbol in symbols for user in self._by_symbol[symbol] if user is not definition)
+
+    def naming_file(self, file: str) -> list[Definition]:
+        """Return the definitions that have the end of the path of a file in a string."""
+        return _in_order(user for text, users in self._by_string.items() if is_path_of(text, file) for user in users)
+
+    def with_attribute(self, names: Iterable[str]) -> list[Definition]:
+        """Return the definitions that may use an attribute with one of these names, even through a string."""
+        return _in_order(user for name in names for user in self._by_attribute[name])
+
+    def with_string(self, text: str) -> list[Definition]:
+        """Return the definitions that have a string, as ``send_task("remind")`` has.
+
+        Templates and routes do not count, since their strings name pages.
+        """
+        users = self._by_string.get(text, ())
+        return _in_order(user for user in users if user.kind not in (Kind.TEMPLATE, Kind.ROUTE))
 
     def _with_aliases(self, original: _Symbol) -> list[_Symbol]:
         symbols = [original]
         for symbol in symbols:
-            elsewhere = {_Symbol(module, symbol.name) for module in self._module_aliases[symbol.module]}
-            symbols.extend((elsewhere | self._aliases[symbol]).difference(symbols))
+            elsewhere = {_Symbol(module, symbol.name) for module in self.star_importers[symbol.module]}
+            symbols.extend((elsewhere | self._copies[symbol]).difference(symbols))
         return symbols
 
-    def _add_import(self, file: str, node: ast.Import | ast.ImportFrom) -> None:
-        source = ""
-        if isinstance(node, ast.ImportFrom):
-            package = PurePath(*PurePath(file).parts[: -node.level]).name
-            source = (node.module or package).rpartition(".")[2]
-        for alias in node.names:
-            name = alias.name.rpartition(".")[2]
-            self.imported |= {source, name}
-            if name == "*":
-                self._module_aliases[source].add(module_of(file))
-            else:  # the syntax does not tell whether the name is that of a module
-                self._module_aliases[name].add(alias.asname or name)
-                self._aliases[_Symbol(source, name)].add(_Symbol(module_of(file), alias.asname or name))
+    def _add_imports(self, definition: Definition) -> None:
+        module = module_of(definition.file)
+        for node in definition.nodes:
+            if isinstance(node, ast.Import):
+                for alias in node.names:
+                    self.imported |= self._modules.named(alias.name)
+                    bound = alias.name if alias.asname else alias.name.partition(".")[0]
+                    self._bound_modules[_Symbol(module, alias.asname or bound)] |= self._modules.named(bound)
+            elif isinstance(node, ast.ImportFrom):
+                for source in self._modules.sources_of(node, definition.file):
+                    for alias in node.names:
+                        self._add_import_from(source, alias, module)
 
+    def _add_import_from(self, source: Module, alias: ast.alias, importer: Module) -> None:
+        children = self._modules.children([source], alias.name)
+        self.imported |= {source, *children}
+        if alias.name == "*":
+            self.star_importers[source].add(importer)
+            return
+        copy = _Symbol(importer, alias.asname or alias.name)
+        self._copies[_Symbol(source, alias.name)].add(copy)
+        self._bound_modules[copy] |= children
 
-def _mentions(statement: Statement, imported: set[str]) -> Iterator[_Symbol]:
-    module = module_of(statement.file)
-    nodes = list(ast.walk(statement.node))
-    qualifiers = {node.value for node in nodes if isinstance(node, ast.Attribute)}
-    callees = {node.func for node in nodes if isinstance(node, ast.Call)}
-    for node in nodes:
+    def _add_mentions(self, definition: Definition) -> None:
+        for text in definition.strings:
+            self._by_string[text].append(definition)
+        for name in set(_attributes_in(definition)):
+            self._by_attribute[name].append(definition)
+        if definition.kind is not Kind.TEMPLATE:  # that sees only the objects that it is given
+            for symbol in set(self._symbols_in(definition)):
+                self._by_symbol[symbol].append(definition)
+
+    def _symbols_in(self, definition: Definition) -> Iterator[_Symbol]:
+        own = module_of(definition.file)
+        qualifiers = {node.value for node in definition.nodes if isinstance(node, ast.Attribute)}
+        for node in definition.nodes:
+            match node:
+                case ast.Name(id="globals"):
+                    yield _Symbol(own, _ANY)
+                case ast.Name(id=name, ctx=ast.Load()):
+                    yield _Symbol(own, name)
+                case ast.Attribute(value=qualifier, attr=name):
+                    yield from (_Symbol(module, name) for module in self._modules_for(qualifier, own))
+                case ast.Constant(value=str(text)) if _DOTTED_PATH.fullmatch(text):
+                    yield from self._symbols_in_path(re.split("[.:]", text))
+            if node not in qualifiers:  # a module may be a value, as in `getattr(handlers, name)`
+                yield from (_Symbol(module, _ANY) for module in self._modules_for(node, own))
+
+    def _symbols_in_path(self, parts: Sequence[str]) -> Iterator[_Symbol]:
+        for end in range(1, len(parts)):
+            yield from (_Symbol(module, parts[end]) for module in self._modules.named(".".join(parts[:end])))
+
+    def _modules_for(self, node: ast.AST, own: Module) -> set[Module]:
+        """Return the modules that an expression may stand for."""
         match node:
-            case ast.Name(id="globals"):
-                yield _Symbol(module, _ANY)
-            case ast.Name(id=name):
-                yield _Symbol(module, name)
+            case ast.Name(id=name, ctx=ast.Load()):
+                return self._bound_modules.get(_Symbol(own, name), set())
             case ast.Attribute(value=qualifier, attr=name):
-                yield _Symbol(last_name(qualifier), name)
-            case ast.Constant(value=str(text)) if path := _DOTTED_PATH.fullmatch(text):
-                yield _Symbol(path[1] or _ANY, path[2])
-        is_value = isinstance(node, ast.Name | ast.Attribute) and node not in qualifiers and node not in callees
-        if is_value and last_name(node) in imported:
-            yield _Symbol(last_name(node), _ANY)  # it may be a module, as in `getattr(handlers, name)`
+                parents = self._modules_for(qualifier, own)
+                bound = [self._bound_modules.get(_Symbol(parent, name), set()) for parent in parents]
+                return self._modules.children(parents, name).union(*bound)
+        return set()
+
+
+def _in_order(definitions: Iterable[Definition]) -> list[Definition]:
+    return sorted(set(definitions), key=lambda each: (each.file, each.node.lineno, each.name))
+
+
+def _attributes_in(definition: Definition) -> Iterator[str]:
+    is_class_attribute = bool(definition.owner) and not isinstance(definition.node, Function)
+    if definition.kind is Kind.TEMPLATE or is_class_attribute:  # as in `url = property(_get_url)`
+        yield from definition.names - {definition.name}
+    yield from (node.attr for node in definition.nodes if isinstance(node, ast.Attribute))
+    yield from (text.rpartition(".")[2] for text in definition.strings if _DOTTED_PATH.fullmatch(text))

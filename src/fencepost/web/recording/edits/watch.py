@@ -1,7 +1,7 @@
-"""Sees which tests enter the code that an edit affects.
+"""Sees which units of the tests use something that an edit affects.
 
-A test counts as a whole, with its fixtures and its threads: what the edit does in one place may change the rows that
-another request finds, or show that the race of an earlier one does harm.
+Each unit counts by itself. But affected code that runs outside of any request, such as the factory of an application,
+may leave a callback behind. So it affects all later units of its test.
 """
 
 import contextlib
@@ -12,13 +12,17 @@ from collections.abc import Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 import pytest
 
 from fencepost.web.data.results import Results
+from fencepost.web.recording.edits.files import is_path_of
 from fencepost.web.recording.edits.impact import Impact
-from fencepost.web.recording.edits.marks import NOTE_CALL, MarkingLoader
-from fencepost.web.recording.edits.references import module_of
+from fencepost.web.recording.edits.marks import MARKS, Mark, MarkingLoader
+from fencepost.web.recording.edits.modules import module_of
+from fencepost.web.recording.edits.templates import noting_templates
+from fencepost.web.recording.traces import RequestTrace
 
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap>"
 
@@ -32,18 +36,25 @@ class Watch:
         self._root = root
         self._impact = impact
         self._reason_for_all = impact.reason_for_all
-        self._fixtures = set(impact.fixtures)
-        self._stems = set(map(module_of, impact.code))
+        self._fixtures = dict(impact.fixtures)
+        self._marked_files = {each.file for each in impact.code}
+        self._files = self._marked_files | impact.reasons_on_import.keys()
+        self._stems = {module_of(file).name for file in self._files}
+        self._models: dict[type, str] = {}
         self._checked_modules: set[str] = set()
         self._have_tests_begun = False
-        self._calls: set[str] = set()
-        """The marks that the current test has passed."""
+        self._running: list[RequestTrace] = []
+        self._marks: dict[RequestTrace, dict[Mark, None]] = {}
+        """The marks that each unit of the current test has passed, in their order."""
+        self._left_behind: dict[Mark, None] = {}
+        """The marks that the current test has passed outside of its requests."""
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
         sys.meta_path.insert(0, self)
         try:
-            yield
+            with noting_templates(self._note_template) if self._impact.templates else contextlib.nullcontext():
+                yield
         finally:
             with contextlib.suppress(ValueError):  # a test may have replaced the list
                 sys.meta_path.remove(self)
@@ -56,8 +67,8 @@ class Watch:
         if spec is not None and type(spec.loader) is SourceFileLoader:
             origin = Path(spec.loader.path)
             files = self._files_of(name, origin)
-            if len(files) == 1 and _have_same_content(origin, self._root / files[0]):
-                spec.loader = MarkingLoader(spec.loader, files[0], self._impact, self._note_call)
+            if len(files) == 1 and files[0] in self._marked_files and _have_same_content(origin, self._root / files[0]):
+                spec.loader = MarkingLoader(spec.loader, files[0], self._impact, self)
         return spec
 
     def pytest_runtest_logstart(self) -> None:
@@ -66,47 +77,102 @@ class Watch:
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
         """Note a fixture that enters affected code and outlives its test, since it affects later tests, too."""
-        earlier = self._calls
-        self._calls = set()
+        earlier = self._left_behind
+        self._left_behind = {}
         try:
             return (yield)
         finally:
-            if self._calls and request.fixturename and request.scope != "function":
-                self._fixtures.add(request.fixturename)
-            self._calls |= earlier
+            if self._left_behind and request.fixturename and request.scope != "function":
+                self._fixtures.setdefault(request.fixturename, next(iter(self._left_behind)).edit)
+            self._left_behind = earlier | self._left_behind
 
-    def end_test(self, item: pytest.Item, results: Results) -> bool:
-        """Return whether the edits may affect a test. If not, its results list its endpoints only as unaffected."""
-        self._check_marks()
-        calls = self._calls
-        self._calls = set()
-        writers = {name for name, endpoint in results.endpoints.items() if endpoint.writing_requests}
-        results.edits.functions |= self._impact.functions
-        if writers:
-            results.edits.reached |= calls & self._impact.functions
+    @contextlib.contextmanager
+    def following(self, trace: RequestTrace) -> Iterator[None]:
+        """Attribute all that happens within the context to a unit. That includes what any other thread does."""
+        self._marks[trace] = dict(self._left_behind)
+        self._running.append(trace)
+        try:
+            yield
+        finally:
+            self._running.remove(trace)
+
+    def note_mark(self, mark: Mark) -> None:
+        running = list(self._running)
+        for trace in running:
+            self._marks.get(trace, {})[mark] = None
+        if mark.is_for_requests:
+            return
+        if all(trace.discovered for trace in running):
+            self._left_behind[mark] = None
+        if not self._reason_for_all and (not self._have_tests_begun or _is_importing()):
+            self._reason_for_all = (
+                f"an edit to {mark.edit} affects {mark.place}, which runs when the application is loaded"
+            )
+
+    def note_model(self, model: type, edit: str) -> None:
+        """Take note of an affected class, which may have a table."""
+        self._models[model] = edit
+
+    def end_test(self, item: pytest.Item, test: str, results: Results) -> set[RequestTrace]:
+        """Return the units of a test that no edit affects, and take their endpoints out of its results."""
+        self._check_imports()
+        marks = self._marks
+        edit_of_test = self._edit_of_test(item)
+        has_marks = bool(self._left_behind) or any(marks.values())
+        self._marks = {}
+        self._left_behind = {}
+
+        edits = results.edits
+        edits.functions |= self._impact.functions
+        edits.reached |= {mark.place for trace in marks if trace.writes for mark in marks[trace]} & edits.functions
+        tables = self._affected_tables()
+        unaffected = set()
+        for trace in marks:
+            found = [mark.edit for mark in marks[trace]]
+            found += [tables[table] for table in sorted(trace.used_tables & tables.keys())]
+            if edit := next(iter(found), edit_of_test):
+                edits.links.setdefault((test, str(trace.ended_as)), edit)
+            else:
+                unaffected.add(trace)
         if self._reason_for_all:
-            results.edits.reasons_for_all.add(self._reason_for_all)
-        if self._reason_for_all or calls or self._has_affected_source(item):
-            return True
-        results.edits.unaffected |= writers
-        results.endpoints.clear()
-        return False
+            edits.reasons_for_all.add(self._reason_for_all)
+            return set()
 
-    def _has_affected_source(self, item: pytest.Item) -> bool:
+        affected = {trace.ended_as for trace in marks.keys() - unaffected}
+        if has_marks or edit_of_test:  # it is not known what the writers have run that were no units
+            affected |= results.endpoints.keys() - {trace.ended_as for trace in marks}
+        for name in results.endpoints.keys() - affected:
+            if results.endpoints.pop(name).writing_requests:
+                edits.unaffected.add(name)
+        for trace in unaffected:
+            if trace.writes and not trace.discovered:
+                edits.unaffected.add(str(trace.ended_as))
+                results.excluded_writes |= trace.writes  # it may hold a lock for a function whose test has changed
+        return unaffected
+
+    def _note_template(self, name: str) -> None:
+        for file, edit in self._impact.templates.items():
+            if is_path_of(name, file):
+                self.note_mark(Mark(file, edit, is_for_requests=True))
+
+    def _affected_tables(self) -> dict[str, str]:
+        """Return the edit that affects each table, by its name in lower case."""
+        of_models = {table.lower(): edit for model, edit in self._models.items() for table in _tables_of(model)}
+        return of_models | self._impact.tables
+
+    def _edit_of_test(self, item: pytest.Item) -> str:
+        """Return an edit that affects the source of a test or one of its fixtures, or an empty string."""
         path = item.path.resolve()
         if not isinstance(item, pytest.Function) or not path.is_relative_to(self._root):
-            return True  # the analysis has not read this test
+            return item.nodeid  # the analysis has not read this test, so it counts as new
         file = path.relative_to(self._root).as_posix()
-        places = {file, *(f"{file}::{node.name.partition('[')[0]}" for node in item.listchain())}
-        return bool(places & self._impact.tests or self._fixtures.intersection(item.fixturenames))
+        places = [file, *(f"{file}::{node.name.partition('[')[0]}" for node in item.listchain())]
+        places += [f"{base.__name__}.{item.originalname}" for base in getattr(item.cls, "__mro__", ())]
+        edits = [*map(self._impact.tests.get, places), *map(self._fixtures.get, item.fixturenames)]
+        return next(filter(None, edits), "")
 
-    def _note_call(self, place: str) -> None:
-        self._calls.add(place)
-        if not self._reason_for_all and (not self._have_tests_begun or _is_importing()):
-            self._reason_for_all = f"an edit affects {place}, which is used when the application is loaded"
-
-    def _check_marks(self) -> None:
-        """Look for affected modules that lack their marks.
+    def _check_imports(self) -> None:
+        """Look for a newly imported module from which an edit escapes, or that lacks its marks.
 
         A module has none if it was imported early, compiled by another tool, or taken from a different copy.
         """
@@ -114,19 +180,27 @@ class Watch:
             self._checked_modules.add(name)
             module = sys.modules.get(name)
             origin = inspect.getattr_static(module, "__file__", None)  # `getattr` would load a lazy module
-            if not isinstance(origin, str) or inspect.getattr_static(module, NOTE_CALL, None):
-                continue
-            for file in self._files_of(name, Path(origin)):
-                reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
+            for file in self._files_of(name, Path(origin)) if isinstance(origin, str) else ():
+                reason = self._impact.reasons_on_import.get(file, "")
+                if not reason and not inspect.getattr_static(module, MARKS, None):
+                    reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
                 self._reason_for_all = self._reason_for_all or reason
 
     def _files_of(self, module: str, origin: Path) -> list[str]:
         """Return the affected files of which a module may be the original or an installed copy."""
-        stems = {module.rpartition(".")[2], module_of(str(origin))} & self._stems
-        if not stems:
-            return []
-        paths = {file: self._root / file for file in self._impact.code if module_of(file) in stems}
+        stems = {module.rpartition(".")[2], module_of(origin.as_posix()).name} & self._stems
+        paths = {file: self._root / file for file in sorted(self._files) if stems and module_of(file).name in stems}
         return [file for file, path in paths.items() if _can_import(path, module) or _have_same_content(path, origin)]
+
+
+def _tables_of(model: Any) -> list[str]:
+    """Return the tables of a model of Django or SQLAlchemy, and none for any other class."""
+    options = inspect.getattr_static(model, "_meta", None)
+    if hasattr(options, "db_table"):
+        links = [field.m2m_db_table() for field in options.local_many_to_many if hasattr(field, "m2m_db_table")]
+        return [options.db_table, *links]
+    table = inspect.getattr_static(model, "__table__", None)
+    return [table.name] if hasattr(table, "name") else []
 
 
 def _can_import(path: Path, module: str) -> bool:

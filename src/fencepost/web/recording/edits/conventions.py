@@ -1,0 +1,188 @@
+"""What the frameworks do with the definitions of a project: which they call, and when.
+
+All of this serves to narrow. A convention that is missing here makes an edit escape, which costs time but no finding.
+"""
+
+import ast
+import re
+from collections.abc import Iterator, Sequence
+
+from fencepost.web.recording.edits.definitions import Definition, Function, Kind, last_name, strings_in
+from fencepost.web.recording.edits.modules import Module, Modules, module_of
+from fencepost.web.recording.edits.references import References
+
+_WRAPPERS = frozenset(
+    {"atomic", "cache", "cached_property", "classmethod", "dataclass", "lru_cache", "property", "staticmethod"}
+    | {"asynccontextmanager", "contextmanager", "sync_to_async", "method_decorator", "deconstructible"}
+    | {"setter", "deleter", "hybrid_property", "hybrid_method", "expression", "abstractmethod", "override"}
+    | {"django_db", "override_settings", "skipif", "usefixtures"}
+)
+"""The decorators that are known to register nothing."""
+_VIEW_DECORATORS = frozenset({"api_route", "delete", "get", "patch", "post", "put", "route"})
+_REQUEST_HOOKS = frozenset(
+    {"after_request", "before_request", "context_processor", "middleware", "teardown_request"}
+    | {"url_defaults", "url_value_preprocessor"}
+)
+"""The decorators of what runs for each request. An error handler is not among them: it may run only in a replay."""
+_TASK_DECORATORS = frozenset(
+    {"actor", "command", "db_periodic_task", "db_task", "job", "periodic_task", "shared_task", "task"}
+)
+_TEMPLATE_REGISTRATIONS = (
+    *("register.filter", "register.inclusion_tag", "register.simple_tag", "register.tag"),
+    *("template_filter", "template_global"),
+)
+"""The ends of the names with which Django and Flask give a function to the templates."""
+_VIEW_REGISTRATIONS = (
+    {"add_api_route"},
+    {"add_resource"},
+    {"add_url_rule"},
+    {"admin", "register"},
+    {"router", "register"},
+)
+"""Each has the names in one way to register a view, as in ``router.register("orders", OrderViewSet)``."""
+_SUBSCRIPTIONS = frozenset({"connect", "listen", "listens_for", "receiver"})
+_MODEL_HOOKS = frozenset({"aclean", "adelete", "asave", "clean", "delete", "get_absolute_url", "save"})
+"""The methods that Django calls on a model, and that need not call ``super``."""
+_SETTINGS_LOADERS = ("config_from_object", "from_object", "from_pyfile")
+_REVERSE_NAME_KEYWORDS = ("back_populates", "backref", "related_name")
+_TABLE_NAME_ATTRIBUTES = ("__tablename__", "db_table")
+
+
+def registering_decorators(definition: Definition) -> list[ast.expr]:
+    """Return the decorators that may hand a definition to code which calls it without its name."""
+    node = definition.node
+    decorators = node.decorator_list if isinstance(node, Function | ast.ClassDef) else []
+    return [each for each in decorators if last_name(each) not in _WRAPPERS]
+
+
+def is_view(definition: Definition, users: Sequence[Definition]) -> bool:
+    """Return whether a request is routed to a function or a class. That happens in a test as it does in a replay."""
+    decorators = registering_decorators(definition)
+    known = _VIEW_DECORATORS | _REQUEST_HOOKS
+    is_decorated = any(last_name(each) in known or _registers_view(each) for each in decorators)
+    return is_decorated or any(
+        user.kind is Kind.ROUTE or is_view_registration(user) or routes_to(user, definition) for user in users
+    )
+
+
+def routes_to(user: Definition, definition: Definition) -> bool:
+    """Return whether ``urlpatterns`` names a view other than in a plain list of routes, as in a comprehension."""
+    if user.name != "urlpatterns" or any(isinstance(node, ast.Lambda) for node in user.nodes):
+        return False
+    node = definition.node
+    if isinstance(node, Function):
+        return any(parameter.arg.endswith("request") for parameter in node.args.args[:1])
+    return definition.kind is Kind.CLASS
+
+
+def is_view_registration(definition: Definition) -> bool:
+    return definition.kind is Kind.STATEMENT and _registers_view(definition.node)
+
+
+def is_task(definition: Definition) -> bool:
+    """Return whether this is a task or a command."""
+    is_command = definition.kind is Kind.CLASS and definition.name == "Command"
+    return is_command or any(last_name(each) in _TASK_DECORATORS for each in registering_decorators(definition))
+
+
+def names_in_templates(definition: Definition) -> set[str]:
+    """Return the names of the tags or filters that a function or a statement gives to the templates."""
+    if definition.kind is Kind.STATEMENT:  # such as `register.filter(price)`
+        is_registration = _callee_of(definition.node).endswith(_TEMPLATE_REGISTRATIONS)
+        return definition.names | definition.strings if is_registration else set()
+    decorators = [
+        each for each in registering_decorators(definition) if _callee_of(each).endswith(_TEMPLATE_REGISTRATIONS)
+    ]
+    if not decorators:
+        return set()
+    return {definition.name, *strings_in([node for each in decorators for node in ast.walk(each)])}
+
+
+def is_sender(definition: Definition) -> bool:
+    """Return whether this is a model or a signal. Whatever uses that may call its subscribers."""
+    return definition.kind is Kind.MODEL or (definition.kind is Kind.VARIABLE and "Signal" in definition.names)
+
+
+def senders_of(node: ast.AST) -> set[str]:
+    """Return the names in a subscription, such as ``Order`` in ``receiver(post_save, sender="shop.Order")``."""
+    if _callee_of(node).rpartition(".")[2] not in _SUBSCRIPTIONS:
+        return set()
+    nodes = list(ast.walk(node))
+    return {*map(last_name, nodes), *(text.rpartition(".")[2] for text in strings_in(nodes))}
+
+
+def is_model_hook(method: Definition) -> bool:
+    """Return whether the ORM or a base class may call a method of a model, as ``create()`` calls ``save()``."""
+    is_special = method.name.startswith("__") and method.name.endswith("__")
+    is_override = method.name in _MODEL_HOOKS or "super" in method.names
+    return is_special or is_override or bool(registering_decorators(method))
+
+
+def reverse_names(model: Definition, members: Sequence[Definition]) -> set[str]:
+    """Return the attributes through which other models yield instances of a model, such as ``order_set``."""
+    keywords = [node for member in members for node in member.nodes if isinstance(node, ast.keyword)]
+    given = [node for each in keywords if each.arg in _REVERSE_NAME_KEYWORDS for node in ast.walk(each)]
+    implied = {f"{model.name.lower()}_set"}
+    if any("OneToOneField" in member.names for member in members):
+        implied.add(model.name.lower())
+    return implied | strings_in(given)
+
+
+def is_migration(definitions: Sequence[Definition]) -> bool:
+    """Return whether a module is a migration of Django or of Alembic."""
+    return any(each.name == "down_revision" or _is_django_migration(each) for each in definitions)
+
+
+def words_of_migration(definitions: Sequence[Definition]) -> set[str]:
+    """Return the words in the strings of a migration, in lower case. Its models and tables are among them."""
+    return {word.lower() for each in definitions for text in each.strings for word in re.findall(r"\w+", text)}
+
+
+def is_named_in_migration(model: Definition, members: Sequence[Definition], words: set[str]) -> bool:
+    """Return whether a word may stand for a model, as ``orderline`` and ``shop_order_line`` do for ``OrderLine``."""
+    given = {name.lower() for part in (model, *members) for name in _given_table_names(part)}
+    endings = {"".join(word.split("_")[start:]) for word in words for start in range(word.count("_") + 1)}
+    return bool(given & words) or model.name.lower() in endings
+
+
+def settings_modules(references: References, modules: Modules) -> set[Module]:
+    """Return the modules whose variables a framework reads, including those that are joined to one by ``import *``."""
+    found = {module_of(each.file) for each in references.of_kind(Kind.VARIABLE) if each.name == "INSTALLED_APPS"}
+    for loader in references.with_attribute(_SETTINGS_LOADERS):
+        found.update(*(modules.named(text.removesuffix(".py").replace("/", ".")) for text in loader.strings))
+    links = [{source, each} for source, importers in references.star_importers.items() for each in importers]
+    while more := {module for link in links if link & found for module in link} - found:
+        found |= more
+    return found
+
+
+def is_fixture(definition: Definition) -> bool:
+    """Return whether this is a fixture that has the name of its function."""
+    decorators = [each for each in registering_decorators(definition) if last_name(each) == "fixture"]
+    keywords = [node.arg for each in decorators for node in ast.walk(each) if isinstance(node, ast.keyword)]
+    return bool(decorators) and "name" not in keywords
+
+
+def _callee_of(node: ast.AST) -> str:
+    """Return ``a.b`` for the statement or the decorator ``a.b(c)``, and for the decorator ``a.b``."""
+    match node:
+        case ast.Expr(value=ast.Call(func=callee)) | ast.Call(func=callee):
+            return ast.unparse(callee)
+        case ast.Attribute():
+            return ast.unparse(node)
+    return ""
+
+
+def _registers_view(node: ast.AST) -> bool:
+    callee = _callee_of(node).lower()
+    return any(all(name in callee for name in names) for names in _VIEW_REGISTRATIONS)
+
+
+def _is_django_migration(definition: Definition) -> bool:
+    return isinstance(definition.node, ast.ClassDef) and "Migration" in map(last_name, definition.node.bases)
+
+
+def _given_table_names(definition: Definition) -> Iterator[str]:
+    for node in definition.nodes:
+        if isinstance(node, ast.Assign) and last_name(node.targets[0]) in _TABLE_NAME_ATTRIBUTES:
+            yield from strings_in([node.value])
