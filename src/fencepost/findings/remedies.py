@@ -71,7 +71,7 @@ _TERMS = {
         reload="select_for_update().get(pk=...)",
         around_lock=" inside transaction.atomic()",
         relative_update="an F() expression and save(update_fields=...)",
-        transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
+        transaction="transaction.atomic()",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
         deferral="from transaction.on_commit()",
         catch_duplicate="catch the IntegrityError outside a transaction.atomic() around the write",

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import Enum, auto
+from enum import Enum, IntEnum, auto
 
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location
 from fencepost.findings.kinds import Symptom
@@ -29,6 +29,21 @@ class Scenario(Enum):
     """The server process dies in the middle of it, and the client or the queue tries again."""
 
 
+class Consequence(IntEnum):
+    """What a finding leads to, from what is most often worth a fix to what is least often. It only sets the order.
+
+    The comments say how many of the 39 model-labelled errors of four applications were worth a fix.
+    """
+
+    STAYS_BROKEN = auto()  # 3 of 3
+    WRONG_NUMBER = auto()  # 4 of 5
+    SECOND_ROW = auto()  # 8 of 11
+    REPEATED_CALL = auto()  # there were none, but a second charge is like a second row
+    TWO_SUCCESSES = auto()  # 1 of 5
+    BEYOND_LOWERED_LIMIT = auto()  # 1 of 7
+    OTHER = auto()  # 0 of 8: a flag, lost data or a failed request
+
+
 @dataclass(frozen=True)
 class FormerIdentity:
     """A place and a subject that an earlier release gave to a finding. The entries that it wrote still apply."""
@@ -50,6 +65,7 @@ class Finding:
     rule: Rule
     evidence: Evidence | None = None
     """The consequence that was shown. An error lacks one only if the user has raised its symptom."""
+    consequence: Consequence = Consequence.OTHER
     is_exception: bool = False
     """Whether its symptom is an unhandled exception."""
     endpoints: Sequence[str]
@@ -61,6 +77,8 @@ class Finding:
     """The test of the later request that shows the harm, if one does."""
     diagnostic: Diagnostic
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
+    stale_read: Location | None = None
+    """The innermost line of the application in the read on which a race rests, if that is known."""
     short_timeline: Sequence[Entry] = ()
     """The steps that make up the race or the crash, each in one entry."""
     background: Sequence[str] = ()

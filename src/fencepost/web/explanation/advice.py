@@ -4,6 +4,7 @@ import math
 import re
 from dataclasses import replace
 
+from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
@@ -14,6 +15,7 @@ from fencepost.web.execution.call_sites import name_of
 from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.control_flow import branches_between, is_definition
+from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.places import ReadWindow, Step, is_held, is_lock
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
@@ -30,16 +32,18 @@ _GIVEN = (
     "the instance that is passed to {function}() may be stale; "
     "first load it again with {reload}, and use only those values{provisos}"
 )
+_STALE_CHECK = "read {table} with {lock} before the check{provisos}"
+_MISSING_ROW = "before the check of {table}, lock a parent row where it is first read, with {lock}{provisos}"
+_NOT_UNIQUE = "add a unique constraint on {table} ({columns}){condition}, and {catch_duplicate}"
+_STALE_ROW = "read the row of {table} with {lock}{provisos}"
+_PLAIN_COUNTER = "update {table} with {relative_update}"
 _COMMITS_BETWEEN = "; do not commit between the read and the write"
 _RELEASED = "the lock is released before the write; keep the read and the write in one transaction{and_defer}"
-_TOO_LATE = "the lock is taken only after the read; take it first, or read again with {lock}, and use only those values"
-_LOCKS_NOTHING = (
-    "a lock holds only the rows that exist, so it does not keep out a new one; "
-    "lock the parent row instead, or add a unique constraint, and {catch_duplicate}"
-)
+_TOO_LATE = "the lock is taken only after the read; read again with {lock}, and use only those values"
+_LOCKS_NOTHING = "a lock holds only the rows that exist, so it does not keep out a new one; lock the parent row instead"
 _STALE_DESPITE_LOCK = (
     "the lock that is held during the read does not keep the other request out; "
-    "have both lock the same row, such as the one that is read, or make the write conditional on what was read"
+    "have both lock the same row, such as the one that is read"
 )
 _WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
 _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both{and_defer}"
@@ -61,17 +65,12 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL and _has_no_row_to_lock(window):
         kind = Kind.CHECK_THEN_ACT  # the texts for the other kinds say to lock the row that is read
         anomaly = Anomaly.PREDICATE_WRITE_SKEW
-    advice = remedy_for(
-        kind,
-        layer,
-        anomaly=anomaly,
-        trigger=Trigger.CONCURRENCY,
-        effect=f"`{harm.subject}`",
-        circumstances=circumstances,
-    )
     if window is None or kind not in _FIXED_BY_LOCK or anomaly is Anomaly.UNHANDLED_REFUSAL:
-        return advice
+        return _usual_step(kind, anomaly, harm, layer, circumstances)
 
+    advice = _step_for_window(race, kind, anomaly, window, circumstances) or _usual_step(
+        kind, anomaly, harm, layer, circumstances
+    )
     on_locks = _advice_on_locks(window)
     if not on_locks and kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
         return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
@@ -83,6 +82,35 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     # SQLAlchemy begins a transaction by itself, so only a commit can release the lock too early.
     commits_between = orm is OrmName.SQLALCHEMY and window.read.committed < window.act.index
     return advice + _COMMITS_BETWEEN if commits_between and window.act.statement else advice
+
+
+def _usual_step(kind: Kind, anomaly: Anomaly, harm: Harm, layer: DataLayer, circumstances: Circumstances) -> str:
+    effect = f"`{harm.subject}`"
+    return remedy_for(
+        kind, layer, anomaly=anomaly, trigger=Trigger.CONCURRENCY, effect=effect, circumstances=circumstances
+    )
+
+
+def _step_for_window(
+    race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow, circumstances: Circumstances
+) -> str:
+    """Return the one step that suits a stale read, or an empty string if the usual text has only one anyway."""
+    layer = _LAYERS[race.baseline.recording.orm]
+    tables = window.read.effects.tables
+    table = race.harm.subject if race.harm.subject in tables else listed(sorted(tables))
+    if kind is Kind.LOST_UPDATE:
+        has_provisos = bool(in_terms_of(layer, "{provisos}", circumstances))
+        text = _PLAIN_COUNTER if circumstances.allows_relative_update and not has_provisos else _STALE_ROW
+        return in_terms_of(layer, text, circumstances, table=table)
+    if kind is not Kind.CHECK_THEN_ACT or anomaly is Anomaly.STALE_SUBQUERY:
+        return ""
+    if anomaly is not Anomaly.PREDICATE_WRITE_SKEW:
+        return in_terms_of(layer, _STALE_CHECK, circumstances, table=table)
+    constraint = constraint_against(race, window)
+    if constraint is None or constraint.foldings:
+        return in_terms_of(layer, _MISSING_ROW, circumstances, table=table)
+    condition = f" where {constraint.condition}" if constraint.condition else ""
+    return in_terms_of(layer, _NOT_UNIQUE, table=table, columns=", ".join(constraint.columns), condition=condition)
 
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
@@ -112,7 +140,7 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
     has_transactions = steps and all(_is_in_transaction(step.statement, crash.once) for step in steps)
     if kind is Kind.PARTIAL_WRITE and orm is OrmName.DJANGO and has_transactions:
         advice = in_terms_of(layer, _TWO_TRANSACTIONS, circumstances)
-    return f"store a time with the flag, and let it expire; or {advice}" if harm.is_stuck else advice
+    return "store a time with the flag, and let it expire" if harm.is_stuck else advice
 
 
 def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstances:

@@ -3,19 +3,20 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.base.text import counted, one_line
-from fencepost.findings.diagnostics import Diagnostic, Difference
+from fencepost.base.text import one_line
+from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
+from fencepost.findings.locations import location_of
 from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
-from fencepost.web.data.findings import Finding, FormerIdentity, Scenario
+from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.data.units import Delivery, Retry, UnitKind
+from fencepost.web.data.units import Delivery, Retry
 from fencepost.web.data.writes import DirectCall
 from fencepost.web.execution.actors import ActorPart
-from fencepost.web.execution.changes import ChangeType, inserted_tables
+from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.advice import (
@@ -24,6 +25,7 @@ from fencepost.web.explanation.advice import (
     advice_for_failure,
     advice_for_race,
 )
+from fencepost.web.explanation.discrepancies import discrepancy, discrepancy_of_race
 from fencepost.web.explanation.headlines import (
     actors_of_race,
     headline_of_crash,
@@ -100,6 +102,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     evidence |= {statement.began for order in lock_orders for statement in order}
     evidence |= _about(harm, run)
     timeline = RequestTimeline(run, race.baseline.serial)
+    found = discrepancy_of_race(race)
     if failure:
         advice = advice_for_failure(failure, recordings[0].orm)
     else:
@@ -107,12 +110,12 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.CONCURRENCY,
-        message=headline_of_race(harm, failure, scenario, recordings),
+        message=headline_of_race(harm, timeline.secrets.conceal(found.phrase), failure, scenario, recordings),
         location=place.location,
         excerpts=place.excerpts,
         actors=actors_of_race(scenario, recordings),
         timeline=timeline.entries(evidence),
-        difference=_difference_of_race(race),
+        difference=found.difference,
         notes=[
             *_notes_on_invariant(run.violations.get(harm.invariant)),
             *_notes_on_place(place),
@@ -123,6 +126,8 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets)
     return replace(
         finding,
+        consequence=found.consequence,
+        stale_read=_innermost_line(window.read) if window else None,
         short_timeline=timeline.short_entries(evidence | _stale_reads(window, run)),
         background=[one_line(timeline.secrets.conceal(note)) for note in _notes_on_cause(kind, conclusion)],
         former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]),
@@ -138,21 +143,23 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
     place = place_of_crash(crash, steps)
     evidence = crash_evidence(run) | _about(harm, run)
     timeline = RequestTimeline(run, [crash.once, crash.twice], recording.delivery.retry)
+    found = discrepancy(harm, run, reference, "a run without a crash")
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.KILL,
-        message=headline_of_crash(harm, recording),
+        message=headline_of_crash(harm, timeline.secrets.conceal(found.phrase), recording),
         location=place.location,
         excerpts=place.excerpts,
         actors=[recording.kind.value, "retry"],
         timeline=timeline.entries(evidence),
-        difference=_difference(harm, run, reference, "a run without a crash"),
+        difference=found.difference,
         notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place) + _notes_on_retry(recording.delivery),
         help=advice_for_crash(crash, kind, steps, recording.orm),
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, run, timeline.secrets)
     return replace(
         finding,
+        consequence=found.consequence,
         short_timeline=timeline.short_entries(evidence),
         former=_former_identities(harm, [crash.once, run]),
         direct_calls=_direct_calls([recording], [crash.once], window=None),
@@ -169,15 +176,18 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
     evidence = {task.steps - 1, *(reads[-1:] if error else reads[:1]), *_about(harm, run)}
     evidence |= {each.began for each in unseen_writes(task, run)[:1]}
     timeline = RequestTimeline(run, race.baseline.serial)
+    found = discrepancy(harm, run, race.baseline.serial[0], "a later start")
     diagnostic = Diagnostic(
         kind=Kind.RACE_CONDITION,
         trigger=Trigger.CONCURRENCY,
-        message=headline_of_early_start(harm, error, task.queued.name, recording),
+        message=headline_of_early_start(
+            harm, timeline.secrets.conceal(found.phrase), error, task.queued.name, recording
+        ),
         location=place.location,
         excerpts=place.excerpts,
         actors=[recording.kind.value, "enqueued task"],
         timeline=timeline.entries(evidence),
-        difference=_difference(harm, run, race.baseline.serial[0], "a later start"),
+        difference=found.difference,
         notes=[
             *_notes_on_invariant(run.violations.get(harm.invariant)),
             "a worker may start a task as soon as it is in the queue, and does not see what is not committed",
@@ -185,7 +195,7 @@ def explain_early_start(race: HarmfulRace, task: EarlyTask, recording: RecordedU
         help=advice_for_early_start(recording.orm),
     )
     finding = _finding(harm, Scenario.EARLY_START, [recording], diagnostic, run, timeline.secrets)
-    return replace(finding, short_timeline=timeline.short_entries(evidence))
+    return replace(finding, consequence=found.consequence, short_timeline=timeline.short_entries(evidence))
 
 
 def with_notes_on_contention(finding: Finding, contention: Contention) -> Finding:
@@ -197,6 +207,8 @@ def with_notes_on_contention(finding: Finding, contention: Contention) -> Findin
         notes.append(contention.rival.description)
     if contention.scarcity:
         notes.append(f"this ran with {contention.scarcity}, so that there is enough for only one request")
+    if contention.scarcity and finding.consequence is not Consequence.STAYS_BROKEN:
+        finding = replace(finding, consequence=Consequence.BEYOND_LOWERED_LIMIT)
     return replace(finding, contention=contention.name, diagnostic=replace(finding.diagnostic, notes=notes))
 
 
@@ -204,6 +216,11 @@ def with_note_on_rows(finding: Finding, parts: Sequence[ActorPart], host: Replay
     host_name = "A" if parts[0].replayer is host else "B"
     note = f"both ran on the rows that {host_name} has found in {host.recording.test}"
     return replace(finding, background=[*finding.background, note])
+
+
+def _innermost_line(statement: Statement) -> Location | None:
+    sites = application_sites(statement.request.stack)
+    return location_of(sites[0]) if sites else None
 
 
 def _notes_on_overlap(first: RecordedUnit, second: RecordedUnit) -> list[str]:
@@ -313,68 +330,3 @@ def _stale_reads(window: ReadWindow | None, run: RequestRun) -> set[int]:
     tables = window.read.effects.tables
     reads = [each for each in run.statements if each.request.stack == stack and each.effects.tables == tables]
     return set({statement.actor: statement.began for statement in reversed(reads)}.values())
-
-
-def _difference_of_race(race: HarmfulRace) -> Difference | None:
-    harm, run, baseline = race.harm, race.run, race.baseline
-    without = "a run without the race"
-    reference = race.reference or baseline.nearest(run.changes)
-    is_request = baseline.recording.kind is UnitKind.REQUEST
-    if harm.proof and harm.proof.change:
-        return _difference(harm, run, reference, without)
-    if is_request and harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
-        return Difference(
-            "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
-        )
-    if harm.is_only_in_responses and baseline.accepts_too_many(run):
-        refusal = "another answer to the second one, which then writes nothing"
-        return Difference(
-            f"both {baseline.recording.kind.noun}s get", "the answer of a success", f"{without} gives", (refusal,)
-        )
-    return _difference(harm, run, reference, without)
-
-
-def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
-    """Name the one thing that shows the harm best."""
-    if amount := harm.wrong_amount:
-        subject = f"{harm.follower} reports {amount.name}".rstrip()
-        return Difference(subject, amount.actual, f"{without} gives", (amount.expected,))
-    if harm.symptom is Symptom.BROKEN:
-        is_response = all(each.results[-1].response and each.results[-1].response.verb for each in (run, reference))
-        subject, other = ("the last request gets", f"{without} gets") if is_response else ("the last run", without)
-        return Difference(subject, run.outlines[-1], other, (reference.outlines[-1],))
-    if harm.effect is not None:
-        actual, expected = (
-            counted(sum(result.effect_names.count(harm.subject) for result in each.results), "time")
-            for each in (run, reference)
-        )
-        return Difference(f"`{harm.subject}` happens", actual, f"{without} does that", (expected,))
-    return _difference_in_rows(harm, run, reference, without)
-
-
-def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
-    proven = harm.proof.change if harm.proof else None
-    table = proven.table if proven else harm.subject
-    changes = [proven] if proven else [change for change in harm.extra + harm.missing if change.table == table]
-    for change in sorted(changes, key=lambda each: (not each.is_quantity, each.is_timestamp, each)):
-        if change.verb is ChangeType.UPDATE:
-            actual, expected = (
-                next((each.after for each in side if each.cell == change.cell), change.before)
-                for side in (harm.extra, harm.missing)
-            )
-            subject = f"{change.table}.{change.column} of the row with {change.row} is"
-            return Difference(subject, actual, f"{without} leaves", (expected,))
-        if change.verb is ChangeType.DELETE:
-            actual, expected = ("deleted", "in place") if change in harm.extra else ("in place", "deleted")
-            return Difference(
-                f"the row of {change.table} with {change.row} is", actual, f"{without} leaves it", (expected,)
-            )
-        counts = [inserted_tables(each.with_logs().changes)[change.table] for each in (run, reference)]
-        if counts[0] != counts[1]:
-            return Difference(
-                f"{change.table} gets", counted(counts[0], "new row"), f"{without} adds", (str(counts[1]),)
-            )
-    rows = [[change.after for change in side if change.table == table] for side in (harm.extra, harm.missing)]
-    if all(rows):
-        return Difference(f"{table} gets the row", f"({rows[0][0]})", f"{without} adds", (f"({rows[1][0]})",))
-    return None

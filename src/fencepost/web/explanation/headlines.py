@@ -5,24 +5,22 @@ from collections.abc import Sequence
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import RecordedUnit
-from fencepost.web.data.rules import Evidence
 from fencepost.web.data.units import Retry, UnitKind
-from fencepost.web.execution.changes import ChangeType
 from fencepost.web.triage.failures import Failure, FailureCause, locked_by
 from fencepost.web.triage.harm import Harm
 
 _RACE_SYMPTOMS = {
     Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
     Symptom.BROKEN: "{endpoint} is broken from then on",
-    Symptom.ACCEPTED_TWICE: "both {noun}s are accepted where only one should be",
+    Symptom.ACCEPTED_TWICE: "both change {subject}, although one should be refused",
     Symptom.EFFECT_TWICE: "`{subject}` happens too often",
-    Symptom.LOST_UPDATE: "an update of {name} is lost",
-    Symptom.APPLIED_TWICE: "a change to {name} is applied twice",
+    Symptom.LOST_UPDATE: "an update of {subject} is lost",
+    Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",
     Symptom.HALF_DONE: "one {noun} fails, but still changes {subject}",
     Symptom.NOT_SERIALIZABLE: "{subject} ends up with different data than if {they} run one after the other",
     Symptom.EFFECT_LOST: "`{subject}` happens too rarely",
     Symptom.MAIL_TWICE: "a mail is sent twice",
-    Symptom.DUPLICATE_ROWS: "{name} gets a duplicate row",
+    Symptom.DUPLICATE_ROWS: "{subject} gets a duplicate row",
     Symptom.LEFTOVERS: "the {noun} that fails leaves rows in {subject}",
     Symptom.SERVER_ERROR: "one {noun} fails with a server error, but the data stays intact",
 }
@@ -30,49 +28,47 @@ _CRASH_SYMPTOMS = {
     Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
     Symptom.BROKEN: "{endpoint} is broken from then on",
     Symptom.EFFECT_TWICE: "the retry repeats `{subject}`",
-    Symptom.APPLIED_TWICE: "the retry applies a change to {name} again",
+    Symptom.APPLIED_TWICE: "the retry applies a change to {subject} again",
     Symptom.HALF_DONE: "its write to {subject} is missing, even after a retry",
     Symptom.EFFECT_BEFORE_COMMIT: "`{subject}` has happened for a transaction that never commits",
     Symptom.EFFECT_LOST: "`{subject}` never happens, even after a retry",
     Symptom.MAIL_TWICE: "the retry sends a mail again",
     Symptom.LEFTOVERS: "it leaves rows in {subject} that the retry does not reuse",
 }
-_CONSEQUENCES = {
-    (Evidence.DOUBLE_GAIN, ChangeType.INSERT): "{name} gets a row too many",
-    (Evidence.WRONG_VALUE, ChangeType.INSERT): "a new row of {name} gets a wrong value",
-    (Evidence.WRONG_VALUE, ChangeType.UPDATE): "{name} is left with a wrong value",
-    (Evidence.LOST_DATA, ChangeType.INSERT): "a row of {name} is lost, even after a retry",
-    (Evidence.LOST_DATA, ChangeType.UPDATE): "its change to {name} is lost, even after a retry",
-}
-"""By the evidence and the change that shows it. They replace the text of a symptom that names no consequence."""
-_VAGUE_SYMPTOMS = (Symptom.NOT_SERIALIZABLE, Symptom.HALF_DONE, Symptom.LEFTOVERS)
 
 
-def headline_of_race(harm: Harm, failure: Failure | None, scenario: Scenario, units: Sequence[RecordedUnit]) -> str:
+def headline_of_race(
+    harm: Harm, phrase: str, failure: Failure | None, scenario: Scenario, units: Sequence[RecordedUnit]
+) -> str:
+    """Return the headline. ``phrase`` is that of the ``Discrepancy``, and goes before the text of the symptom."""
     kinds = {unit.kind for unit in units}
     kind = kinds.pop() if len(kinds) == 1 else UnitKind.TASK
-    consequence = _describe_failure(failure) if failure else _fill(_RACE_SYMPTOMS[harm.symptom], harm, kind)
+    if failure:
+        consequence = _describe_failure(failure)
+    elif phrase and harm.symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
+        consequence = f"one {kind.noun} fails, and {phrase}"
+    else:
+        consequence = phrase or _fill(_RACE_SYMPTOMS[harm.symptom], harm, kind)
     return f"if {_occasion(scenario, *units)}, {consequence}"
 
 
-def headline_of_early_start(harm: Harm, error: str, task: str, unit: RecordedUnit) -> str:
+def headline_of_early_start(harm: Harm, phrase: str, error: str, task: str, unit: RecordedUnit) -> str:
     if error:
         consequence = f"it fails with {error.partition(':')[0]}"
-    elif harm.symptom is Symptom.NOT_SERIALIZABLE:
-        consequence = f"its change to {harm.subject} is wrong or missing"
     else:
-        consequence = _fill(_RACE_SYMPTOMS[harm.symptom], harm, UnitKind.TASK)
+        consequence = phrase or _fill(_RACE_SYMPTOMS[harm.symptom], harm, UnitKind.TASK)
     return f"if the task {task} starts as soon as {unit.endpoint} has enqueued it, {consequence}"
 
 
-def headline_of_crash(harm: Harm, unit: RecordedUnit) -> str:
+def headline_of_crash(harm: Harm, phrase: str, unit: RecordedUnit) -> str:
     if unit.delivery.retry is Retry.AFTER_EXCEPTION:
         occasion = f"{unit.endpoint} gets an exception halfway"
     elif unit.delivery.retry is Retry.AFTER_KILL:
         occasion = f"the worker is killed during {unit.endpoint}"
     else:
         occasion = f"the {'server' if unit.kind is UnitKind.REQUEST else 'process'} crashes during {unit.endpoint}"
-    return f"if {occasion}, {_fill(_CRASH_SYMPTOMS[harm.symptom], harm, unit.kind)}"
+    consequence = f"after a retry {phrase}" if phrase else _fill(_CRASH_SYMPTOMS[harm.symptom], harm, unit.kind)
+    return f"if {occasion}, {consequence}"
 
 
 def actors_of_race(scenario: Scenario, units: Sequence[RecordedUnit]) -> list[str]:
@@ -92,18 +88,9 @@ def _occasion(scenario: Scenario, first: RecordedUnit, second: RecordedUnit) -> 
 
 
 def _fill(text: str, harm: Harm, kind: UnitKind) -> str:
-    if harm.wrong_amount:
-        return f"{harm.follower} reports a wrong amount from then on"
     endpoint = harm.follower or f"the {'endpoint' if kind is UnitKind.REQUEST else kind}"
     they = "the requests" if kind is UnitKind.REQUEST else "they"
-    name = harm.subject
-    if harm.proof and (change := harm.proof.change):
-        name = change.name
-        if harm.symptom in _VAGUE_SYMPTOMS or change.table != harm.subject:
-            text = _CONSEQUENCES[harm.proof.evidence, change.verb]
-    return text.format(
-        name=name, subject=harm.subject, invariant=harm.invariant, endpoint=endpoint, noun=kind.noun, they=they
-    )
+    return text.format(subject=harm.subject, invariant=harm.invariant, endpoint=endpoint, noun=kind.noun, they=they)
 
 
 def _describe_failure(failure: Failure) -> str:

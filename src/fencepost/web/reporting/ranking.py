@@ -7,13 +7,14 @@ from fencepost.web.data.rules import Evidence
 def importance(finding: Finding) -> tuple[int | str, ...]:
     """Return the sort key of a finding.
 
-    The evidence decides. Any user can provoke a race, but a crash must hit a small window by chance.
+    The consequence decides, also among notes. Any user can provoke a race, but a crash must hit a small window.
     """
     location = finding.diagnostic.location
     return (
         not finding.is_harmful,
-        finding.evidence.rank if finding.evidence else len(Evidence),
         not finding.is_listed,
+        finding.consequence,
+        finding.evidence.rank if finding.evidence else len(Evidence),
         finding.scenario is Scenario.CRASH,
         finding.symptom.rank,
         finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt

@@ -70,6 +70,11 @@ def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[
     return any(value_after(run) not in usual for run in together)
 
 
+def has_serial_number(row: Change, columns: Iterable[str]) -> bool:
+    """Return whether one of these cells of a new row has a number such as ``INV-0007``."""
+    return any(_SERIAL_NUMBER.fullmatch(row.content[column]) for column in columns)
+
+
 def has_computed_number(row: Change, alone: Sequence[RequestRun]) -> bool:
     """Return whether a new row has a date or a number, as of an invoice, that no request stores by itself."""
     return any(_SERIAL_NUMBER.fullmatch(text) or DATE.fullmatch(text) for text, _ in _computed_cells(row, alone))

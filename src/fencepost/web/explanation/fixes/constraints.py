@@ -18,8 +18,10 @@ from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.call_sites import application_sites
-from fencepost.web.execution.changes import DATE, NUMBER
+from fencepost.web.execution.changes import DATE, NUMBER, inserted_tables
 from fencepost.web.explanation.fixes.functions import Function
+from fencepost.web.explanation.places import ReadWindow
+from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.values import is_typed
 
 _FILTERS = frozenset(
@@ -38,6 +40,20 @@ class _Origin(Enum):
     CODE = auto()
     REQUEST = auto()
     UNKNOWN = auto()
+
+
+def constraint_against(race: HarmfulRace, window: ReadWindow) -> UniqueConstraint | None:
+    """Return a constraint against the row that a request has looked for in vain, and has then inserted."""
+    read = window.read
+    if not read.has_found_nothing or len(read.effects.tables) != 1:
+        return None
+    (name,) = read.effects.tables
+    if name not in inserted_tables(race.harm.extra) or is_skippable(read.request.stack, window.act.stack):
+        return None
+    table = window.alone.testbed.seed.catalog.tables[name]
+    recording = race.baseline.parts[window.actor].replayer.recording
+    request = read.request
+    return constraint_for(request.text, request.stack, name, table, typed=recording.typed_words, orm=recording.orm)
 
 
 def constraint_for(

@@ -16,7 +16,7 @@ from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.changes import inserted_tables
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.fixes.constraints import constraint_for, is_skippable
+from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.fixes.functions import Function, abbreviated
 from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
 from fencepost.web.explanation.places import ReadWindow, Step, find_window, is_lock, steps_around
@@ -90,20 +90,7 @@ def _sorted_loops(lock: CallStack) -> Iterator[Remedy]:
 
 
 def _constraints(race: HarmfulRace, window: ReadWindow) -> Iterator[Remedy]:
-    """Yield a constraint against the row that a request has looked for in vain, and has then inserted."""
-    read = window.read
-    if not read.has_found_nothing or len(read.effects.tables) != 1:
-        return
-    (name,) = read.effects.tables
-    if name not in inserted_tables(race.harm.extra) or is_skippable(read.request.stack, window.act.stack):
-        return
-    table = window.alone.testbed.seed.catalog.tables[name]
-    recording = race.baseline.parts[window.actor].replayer.recording
-    request = read.request
-    constraint = constraint_for(
-        request.text, request.stack, name, table, typed=recording.typed_words, orm=recording.orm
-    )
-    if constraint:
+    if constraint := constraint_against(race, window):
         yield (constraint,)
 
 
