@@ -8,7 +8,7 @@ import os
 import shutil
 import tomllib
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -25,6 +25,7 @@ HEADER = """\
 # `--fencepost-accept` and `--accept` add new findings and remove stale ones. They keep each `reason`, but no comments.
 # A [[gate]] applies to its file, place, kind and trigger.
 # A [[finding]] applies to its place, subject and hazard, as long as it gets no worse and affects nothing more.
+# It follows code that has moved. Each [[finding.also]] is a further part of it, and shares its reason.
 """
 
 _FINDING_TYPES = {
@@ -105,6 +106,13 @@ class AcceptedFinding:
     """The columns and the like that may be wrong. An entry of release 0.6 or 0.7 has none, and accepts any."""
     sighting: Sighting
     reason: str = ""
+    part_of: Key | None = field(default=None, compare=False)
+    """The key of another entry, if both were shown as one finding. The file then has one reason for both."""
+
+    @property
+    def group(self) -> Key:
+        """A key that is equal for the parts of one finding."""
+        return self.part_of or self.key
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -177,13 +185,15 @@ def update_accepted(path: Path, old: Iterable[Accepted], new: Iterable[Accepted]
         return f"{name} is unchanged" if path.exists() else "nothing"
     others = {identity(entry): entry for entry in read_accepted(path) if identity(entry) not in before}
     write_accepted(path, (others | after).values())
+    added = [after[key] for key in after.keys() - before.keys()]
     changes = {
-        "added": len(after.keys() - before.keys()),
+        "added": len(_groups(added)),
         "updated": sum(after[key] != before[key] for key in after.keys() & before.keys()),
-        "removed": len(before.keys() - after.keys()),
+        "removed": len(_groups(before[key] for key in before.keys() - after.keys())),
     }
     summary = ", ".join(f"{verb} {count:,}" for verb, count in changes.items() if count)
-    return f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if changes["added"] else "")
+    lacks_reason = not all(entry.reason for entry in added)
+    return f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if lacks_reason else "")
 
 
 def parse(text: str) -> list[Accepted]:
@@ -194,18 +204,19 @@ def parse(text: str) -> list[Accepted]:
             raise ValueError(f"expected [[finding]], [[unsupported]] or [[gate]], but found {name!r}")
         for number, table in enumerate(tables, start=1):
             try:
-                entry = _entry(name, table)
+                parts = _entries(name, table)
             except ValueError as error:
                 raise ValueError(f"[[{name}]] number {number} {error}") from None
-            if identity(entry) in entries:
-                raise ValueError(f"[[{name}]] number {number} repeats an earlier entry")
-            entries[identity(entry)] = entry
+            for entry in parts:
+                if identity(entry) in entries:
+                    raise ValueError(f"[[{name}]] number {number} repeats an earlier entry")
+                entries[identity(entry)] = entry
     return list(entries.values())
 
 
 def render(entries: Iterable[Accepted]) -> str:
     """The entries are sorted, so that two branches rarely add theirs at the same line."""
-    return "\n".join([HEADER, *sorted(map(_table, entries))])
+    return "\n".join([HEADER, *sorted(map(_tables, _groups(entries)))])
 
 
 def identity(entry: Accepted) -> Identity:
@@ -214,10 +225,31 @@ def identity(entry: Accepted) -> Identity:
     return entry.key if isinstance(entry, AcceptedFinding) else entry.endpoint
 
 
-def _entry(name: str, table: object) -> Accepted:
+def _groups(entries: Iterable[Accepted]) -> list[list[Accepted]]:
+    """Return the entries that share one reason in the file."""
+    groups: dict[object, list[Accepted]] = {}
+    for entry in entries:
+        label = (entry.group, entry.reason) if isinstance(entry, AcceptedFinding) else entry
+        groups.setdefault(label, []).append(entry)
+    return list(groups.values())
+
+
+def _entries(name: str, table: object) -> Sequence[Accepted]:
     if name == "finding":
-        return _finding(table)
-    return _gate_finding(table) if name == "gate" else _endpoint(table)
+        return _parts_of_finding(table)
+    return [_gate_finding(table) if name == "gate" else _endpoint(table)]
+
+
+def _parts_of_finding(table: object) -> list[AcceptedFinding]:
+    others = table.pop("also", []) if isinstance(table, dict) else []
+    if not isinstance(others, list):
+        raise ValueError("needs 'also' as tables that begin with [[finding.also]]")  # noqa: TRY004 - see `_values`
+    first = _finding(table)
+    parts = [first]
+    for other in others:
+        part = _finding(other)
+        parts.append(replace(part, part_of=first.key, reason=part.reason or first.reason))
+    return parts
 
 
 def _gate_finding(table: object) -> AcceptedGateFinding:
@@ -278,32 +310,44 @@ def _choice(choices: Collection[str], name: str, value: str) -> str:
     return value
 
 
-def _table(entry: Accepted) -> str:
-    if isinstance(entry, AcceptedGateFinding):
-        place, kind, trigger = entry.key
-        values = {"place": place, "kind": kind, "trigger": trigger, "file": entry.file, "check": entry.check}
-        lines = [f"{name} = {_string(value)}" for name, value in values.items()]
-        if entry.effort:
-            lines.append(f"effort = {float(entry.effort)}")
-        return "\n".join(["[[gate]]", *lines, f"reason = {_string(entry.reason)}", ""])
-    if isinstance(entry, AcceptedEndpoint):
-        lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}", *_list("obstacles", entry.obstacles)]
-    else:
-        lines = [
-            "[[finding]]",
-            f"place = {_string(entry.key.place)}",
-            f"subject = {_string(entry.key.subject)}",
-            f"hazard = {_string(entry.key.hazard)}",
-            f"symptom = {_string(entry.symptom)}",
-            *(["note = true"] if entry.is_note else []),
-            *_list("affects", entry.affects),
-            *_list("endpoints", entry.sighting.endpoints),
-            *(["pair = true"] if entry.sighting.is_pair else []),
-            *([f"budget = {entry.sighting.budget:d}"] if entry.sighting.budget else []),
-        ]
+def _tables(group: Sequence[Accepted]) -> str:
+    first = group[0]
+    reason = f"reason = {_string(first.reason)}"
+    if isinstance(first, AcceptedGateFinding):
+        return "\n".join(["[[gate]]", *_lines_of_gate_finding(first), reason, ""])
+    if isinstance(first, AcceptedEndpoint):
+        lines = [f"endpoint = {_string(first.endpoint)}", *_list("obstacles", first.obstacles)]
+        return "\n".join(["[[unsupported]]", *lines, f"test = {_string(first.test)}", reason, ""])
+    findings = [entry for entry in group if isinstance(entry, AcceptedFinding)]
+    main, *others = sorted(findings, key=lambda entry: (entry.key != entry.group, entry.key))
+    lines = ["[[finding]]", *_lines_of_finding(main), reason]
+    for other in others:
+        lines += ["[[finding.also]]", *_lines_of_finding(other)]
+    return "\n".join([*lines, ""])
+
+
+def _lines_of_gate_finding(entry: AcceptedGateFinding) -> list[str]:
+    place, kind, trigger = entry.key
+    values = {"place": place, "kind": kind, "trigger": trigger, "file": entry.file, "check": entry.check}
+    lines = [f"{name} = {_string(value)}" for name, value in values.items()]
+    return [*lines, f"effort = {float(entry.effort)}"] if entry.effort else lines
+
+
+def _lines_of_finding(entry: AcceptedFinding) -> list[str]:
     test, *other_tests = entry.sighting.tests
-    lines += [f"test = {_string(test)}", *_list("other_tests", other_tests)]
-    return "\n".join([*lines, f"reason = {_string(entry.reason)}", ""])
+    return [
+        f"place = {_string(entry.key.place)}",
+        f"subject = {_string(entry.key.subject)}",
+        f"hazard = {_string(entry.key.hazard)}",
+        f"symptom = {_string(entry.symptom)}",
+        *(["note = true"] if entry.is_note else []),
+        *_list("affects", entry.affects),
+        *_list("endpoints", entry.sighting.endpoints),
+        *(["pair = true"] if entry.sighting.is_pair else []),
+        *([f"budget = {entry.sighting.budget:d}"] if entry.sighting.budget else []),
+        f"test = {_string(test)}",
+        *_list("other_tests", other_tests),
+    ]
 
 
 def _list(name: str, texts: Sequence[str]) -> list[str]:

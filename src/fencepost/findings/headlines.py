@@ -16,6 +16,10 @@ class Headline:
     tag: str = ""
     """The kind or the symptom, if the finding has one."""
     location: Location | None = None
+    evidence: str = ""
+    """What the run has observed, for a second line."""
+    classes: Sequence[str] = ()
+    """The classes of its element, by which a page can hide it."""
 
     @property
     def label(self) -> str:

@@ -14,7 +14,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
 from fencepost.web.data.findings import FormerIdentity, Scenario
 from fencepost.web.data.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
-from fencepost.web.data.results import EndpointResult, Results
+from fencepost.web.data.results import Edits, EndpointResult, Results
 from fencepost.web.data.rules import Evidence, Rule
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.files import accept_findings
@@ -228,11 +228,82 @@ def test_an_old_entry_follows_no_other_finding(findings):
     assert [cause.worst for cause in report.failing] == findings[:1]
 
 
-def test_the_reason_follows_a_renamed_function():
-    with_reason(race())
-    accept(results_of(race("purchase", endpoints=["POST /buy"])))
-    (entry,) = read_accepted(FILE)
-    assert (entry.key.place, entry.reason) == ("shop/views.py::purchase", "only a statistic")
+def moved(name="purchase", **changes):
+    return race(name, **{"endpoints": ["POST /buy"], **changes})
+
+
+def called(name, test=TEST):
+    return race(name, endpoints=[f"function shop.{name}"], test=test)
+
+
+PRICE = frozenset({"product.price"})
+ON_PRICE = race(symptom=Symptom.APPLIED_TWICE, affects=PRICE)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ([race()], [moved()]),
+        ([race()], [moved(test=OTHER_TEST)]),
+        ([race(), ON_PRICE], [race(), moved(affects=PRICE)]),
+        ([race(), race(endpoints=["POST /cart"])], [race(), moved(endpoints=["POST /cart"])]),
+        ([race(), moved("helper")], [race(), moved()]),
+        ([called("pay")], [called("settle")]),
+        ([called("pay")], [called("settle", OTHER_TEST)]),
+    ],
+    ids=["renamed", "with its test", "in part", "for one endpoint", "beside its like", "a function", "with that test"],
+)
+def test_an_entry_follows_a_refactoring_and_keeps_its_reason(before, after):
+    scope = whole_suite(outcomes={finding.test: True for finding in after})
+    with_reason(*before)
+    report = report_of(results_of(*after), read_accepted(FILE), scope)
+    assert report.failing == report.acceptance.stale_entries() == []
+    assert "(1 in code that has moved; --fencepost-accept updates the place)" in text_of(report)
+    assert "give each entry a reason" not in accept(results_of(*after), scope).update
+    expected = {(key_of(finding, Path.cwd()), "only a statistic") for finding in after}
+    assert {(entry.key, entry.reason) for entry in read_accepted(FILE)} == expected
+
+
+@pytest.mark.parametrize(
+    ("findings", "changes"),
+    [
+        ([race(), moved()], {}),
+        ([moved("one"), moved("two")], {}),
+        ([moved(affects=PRICE)], {}),
+        ([moved(symptom=Symptom.ACCEPTED_TWICE)], {}),
+        ([moved(subject="voucher")], {}),
+        ([moved(scenario=Scenario.CRASH)], {}),
+        ([race("sell")], {}),
+        ([moved(test=OTHER_TEST)], {"edits": Edits(unaffected={"POST /buy"})}),
+    ],
+    ids=["beside it", "twice", "column", "symptom", "table", "hazard", "endpoint", "its request is left out"],
+)
+def test_a_second_bug_is_no_refactoring(findings, changes):
+    assert [
+        len(cause.findings) for cause in report_of(results_of(*findings, **changes), accepting(race())).failing
+    ] == [1]
+
+
+def test_an_accepted_obstacle_follows_a_renamed_function():
+    def results(name):
+        endpoint = replace(blocked(UnsupportedStack("uses several databases")), test_to_accept=TEST)
+        return results_of(endpoints={f"function {name}": endpoint})
+
+    entries = accept(results("pay")).entries
+    assert report_of(results("settle"), entries).status.exit_status == 0
+    assert [entry.endpoint for entry in accept(results("settle")).entries] == ["function settle"]
+
+
+def test_one_finding_asks_for_one_reason_and_a_later_one_for_its_own():
+    parts = [race(), race(subject="voucher"), crash("buy")]
+    assert accept(results_of(*parts)).update.startswith("added 1 in")
+    assert FILE.read_text().count("reason =") == 1
+    FILE.write_text(FILE.read_text().replace('reason = ""', 'reason = "staff only"'))
+
+    accept(results_of(*parts[1:], race(subject="basket")))
+    reasons = {(entry.key.subject, entry.key.hazard): entry.reason for entry in read_accepted(FILE)}
+    assert reasons == {("voucher", "race"): "staff only", ("product", "crash"): "staff only", ("basket", "race"): ""}
+    assert FILE.read_text().count("reason =") == 2
 
 
 @pytest.mark.parametrize(
@@ -335,6 +406,7 @@ def test_any_text_survives_in_any_order():
             AcceptedEndpoint(endpoint=text(), test=text(), reason=text()),
             replace(template, key=template.key._replace(subject=text()), sighting=sighting, reason=text()),
         ]
+        entries.append(replace(entries[1], key=template.key._replace(place=text()), part_of=entries[1].key))
         assert set(parse(render(entries))) == set(entries)
         assert render(entries) == render(reversed(entries))
 
@@ -348,6 +420,8 @@ def test_any_text_survives_in_any_order():
         (ENTRY.replace('["POST /buy"]', "[]"), "needs 'endpoints', as a list of strings"),
         (ENTRY.replace('"race"', '"fire"'), "has the hazard 'fire', which is not one of race, crash"),
         (ENTRY.replace("[[finding]]", "[finding]"), r"expected \[\[finding\]\]"),
+        (f"{ENTRY}also = 1", "needs 'also' as tables"),
+        (ENTRY + ENTRY.replace("finding", "finding.also"), "number 1 repeats an earlier entry"),
         ("finding = [1]", "is not a table"),
         (ENTRY + ENTRY, "number 2 repeats an earlier entry"),
     ],

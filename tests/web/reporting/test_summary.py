@@ -6,11 +6,12 @@ from itertools import permutations
 
 import pytest
 
+from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
 from fencepost.web.adapters.tasks.base import Call
-from fencepost.web.data.findings import Scenario
+from fencepost.web.data.findings import Consequence, Scenario
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
-from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip
+from fencepost.web.data.results import Competition, Edits, EndpointResult, Exploration, Results, Skip
 from fencepost.web.data.rules import Evidence, Rule
 from fencepost.web.data.units import UnitKind
 from fencepost.web.recording.recorder import Recorder
@@ -44,10 +45,10 @@ help:     fix the findings, or accept them with --fencepost-accept"""
     )
 
 
-def test_the_evidence_decides_the_order_and_then_races_come_before_crashes():
+def test_the_consequence_decides_the_order_and_then_the_evidence_and_then_races_come_before_crashes():
     expected = [
+        race("g", evidence=Evidence.WRONG_VALUE, consequence=Consequence.WRONG_NUMBER),
         crash("e", evidence=Evidence.LOST_DATA),
-        race("f", evidence=Evidence.FAILED_REQUEST),
         race("a", Symptom.ACCEPTED_TWICE, line=1),
         race("b", Symptom.NOT_SERIALIZABLE, line=2),
         crash("d", Symptom.BROKEN, line=2),
@@ -66,7 +67,13 @@ def crash_in(function, *routes, **changes):
     return [crash(function, endpoints=[f"POST /{route}"], **changes) for route in routes]
 
 
+CHECK = {"stale_read": Location("shop/forms.py", 5, "clean")}
 FIXES = {
+    "one check": ([race(name, **CHECK) for name in "abc"], ["abc"]),
+    "one read for two bugs": (
+        [race("a", **CHECK), race("b", affects=frozenset({"product.price"}), **CHECK)],
+        ["a", "b"],
+    ),
     "one function": ([race("a"), race("a", subject="voucher", scenario=Scenario.PAIR), crash("a")], ["a"]),
     "only the same advice": ([crash("a"), crash("b")], ["a", "b"]),
     "crashes of one request": ([crash("a"), *crash_in("b", "a"), race("b")], ["ab"]),
@@ -91,11 +98,33 @@ def test_only_the_worst_errors_have_a_timeline_and_a_note_has_one_line_for_its_f
     results = results_of(*errors, *notes)
     quiet, verbose = (text_of(report_of(results, verbose=each), width=120) for each in (False, True))
     assert [quiet.count(text) for text in ("error[", "reproduce:", "request A", "note[")] == [12, 12, 3, 25]
-    assert "\nnote[lost-update]: shop/views.py:17 in n0: POST /n0 shows lost-update\n" in quiet
+    assert "\nnote[lost-update]: shop/views.py:17 in n0: POST /n0 shows lost-update (and 1 more note)\n" in quiet
+    assert "  also: a note: POST /e0 shows lost-update (and 1 more note)\n" in quiet
     assert "12 new findings, 25 notes" in quiet
     assert verbose.count("request A") == len(results.findings)
     for detail in ("wrong-value", "B is a copy"):
         assert [detail in text for text in (quiet, verbose, page.render(report_of(results)))] == [False, True, True]
+
+
+def test_the_line_of_a_function_goes_to_its_worst_note_and_is_never_cut_off():
+    lesser = race("buy", Symptom.ACCEPTED_TWICE, rule=Rule.NO_EVIDENCE, consequence=Consequence.TWO_SUCCESSES)
+    worst = race("buy", rule=Rule.NO_EVIDENCE, consequence=Consequence.WRONG_NUMBER)
+    assert text_of(report_of(results_of(lesser, worst)), width=60).startswith(
+        "note[lost-update]: shop/views.py:17 in buy: POST /buy shows\n  lost-update (and 1 more note)\n"
+    )
+
+
+def test_on_a_pull_request_changed_code_comes_first_and_old_code_says_what_exposes_it():
+    old = race("buy", consequence=Consequence.STAYS_BROKEN)
+    changed = race("sell")
+    links = {(old.test, endpoint): "shop/views.py::sell" for endpoint in ("POST /buy", "POST /sell")}
+    edits = Edits(functions={"shop/views.py::sell"}, links=links)
+    report = report_of(results_of(old, changed, edits=edits), revision="main")
+    assert [cause.worst for cause in report.failing] == [changed, old]
+    notes = [line for line in text_of(report).splitlines() if "note:" in line]
+    assert notes == [
+        "  note: these lines have not changed, but POST /buy exposes them since the edit to shop/views.py::sell"
+    ]
 
 
 def test_notes_are_counted_unless_they_are_asked_for():

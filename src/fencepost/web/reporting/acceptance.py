@@ -1,5 +1,7 @@
 """Compares the findings of a run with the accepted ones.
 
+An entry applies to its own key, and to those that it follows after a refactoring; see ``refactorings.py``.
+
 An entry of release 0.6 or 0.7, which has no ``affects``, may have a key that its findings no longer have. It must go on
 accepting them, or an upgrade would fail the run. So it also applies to the keys to which it has *moved*:
 
@@ -31,9 +33,10 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import NotExamined, Tolerance
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult
-from fencepost.web.reporting.causes import by_key, former_keys_of, key_of, names_of
+from fencepost.web.reporting.causes import Cause, by_key, former_keys_of, key_of, names_of
 from fencepost.web.reporting.ranking import importance
 from fencepost.web.reporting.reach import Reach
+from fencepost.web.reporting.refactorings import followed_keys, is_renamed
 
 
 def read_entries(path: Path) -> list[PluginEntry]:
@@ -51,11 +54,9 @@ class Acceptance:
         self._scope = reach.scope
         self._is_sqlite_only = is_sqlite_only
         self._found = by_key(sorted(self._results.findings, key=importance), self._scope.root)
-        self._moves = {
-            entry: self._new_keys_of(entry)
-            for entry in self._entries.values()
-            if isinstance(entry, AcceptedFinding) and not entry.affects
-        }
+        accepted = [entry for entry in self._entries.values() if isinstance(entry, AcceptedFinding)]
+        self._moves = {entry: self._new_keys_of(entry) for entry in accepted if not entry.affects}
+        self._moves |= followed_keys(accepted, self._found, reach)
 
     def entry_at(self, finding: Finding) -> AcceptedFinding | None:
         """Return the entry for the key of this finding, even if it accepts only a milder symptom."""
@@ -76,9 +77,14 @@ class Acceptance:
     def is_accepted_for_another(self, finding: Finding) -> bool:
         """Return whether only an old entry for another endpoint accepts a finding, which may be new."""
         entry = self.entry_at(finding)
-        if entry is None or entry.key == key_of(finding, self._scope.root):
+        if entry is None or entry.affects or entry.key == key_of(finding, self._scope.root):
             return False
         return self.accepts(finding) and not _names_endpoint_of(entry, finding)
+
+    def has_moved(self, finding: Finding) -> bool:
+        """Return whether the entry of a finding has followed it to another place."""
+        entry = self.entry_at(finding)
+        return entry is not None and bool(entry.affects) and entry.key != key_of(finding, self._scope.root)
 
     def blocked_endpoints(self) -> dict[str, EndpointResult]:
         """Return the endpoints that keep the run from passing, each with only the obstacles that do."""
@@ -94,22 +100,49 @@ class Acceptance:
             return []
         return [entry for entry in self._entries.values() if self._is_stale(entry)]
 
-    def updated_entries(self, *, with_notes: bool) -> list[PluginEntry]:
-        """Return the entries that accept everything in this run, and keep whatever it has not examined."""
+    def updated_entries(self, *, with_notes: bool, causes: Sequence[Cause] = ()) -> list[PluginEntry]:
+        """Return the entries that accept everything in this run, and keep whatever it has not examined.
+
+        The new entries for each of the ``causes`` share one reason.
+        """
+        root = self._scope.root
         stale = self.stale_entries()
+        groups = {key_of(each, root): key_of(cause.worst, root) for cause in causes for each in cause.findings}
         entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
-        for entry, keys in self._moves.items():
-            if self._reach.is_full and self._at_endpoints_of(entry, keys) and not self._is_in_place(entry):
-                entries.pop(entry.key, None)
+        for entry in filter(self._is_replaced, self._moves):
+            entries.pop(entry.key, None)
         for key, findings in self._found.items():
             earlier = self.entry_at(findings[0])
             is_moving = earlier is not None and earlier.key != key and _may_stand_for(earlier, findings[0])
             if findings[0].is_harmful or with_notes or is_moving:
                 old = entries.get(key)
-                new = self._entry_for(findings, stale)
+                new = self._entry_for(findings, stale, groups.get(key))
                 entries[key] = self._revised(old, new) if isinstance(old, AcceptedFinding) else new
+        for name, endpoint in self._results.endpoints.items():
+            for former in self._renamed_entries(name, endpoint):
+                entries.pop(former.endpoint, None)
+                entries[one_line(name)] = replace(
+                    former, endpoint=one_line(name), test=one_line(endpoint.test_to_accept)
+                )
         entries.update((entry.endpoint, entry) for entry in self._entries_for_endpoints())
         return list(entries.values())
+
+    def _is_replaced(self, entry: AcceptedFinding) -> bool:
+        """Return whether the entries for the keys to which an entry has moved accept all that it does."""
+        keys = self._moves[entry]
+        if self._is_in_place(entry):
+            return False
+        if not entry.affects:
+            return self._reach.is_full and bool(self._at_endpoints_of(entry, keys))
+        affects = {name for key in keys for finding in self._found[key] for name in finding.affects}
+        return self._reach.is_full or affects >= set(entry.affects)
+
+    def _renamed_entries(self, name: str, endpoint: EndpointResult) -> list[AcceptedEndpoint]:
+        """Return the entries that an endpoint with obstacles has under a former name."""
+        if not endpoint.obstacles or one_line(name) in self._entries:
+            return []
+        entries = [entry for entry in self._entries.values() if isinstance(entry, AcceptedEndpoint)]
+        return [each for each in entries if is_renamed(each.sighting, name, endpoint.test_to_accept, self._reach)]
 
     def _entries_for_endpoints(self) -> Iterator[AcceptedEndpoint]:
         for name, endpoint in self.blocked_endpoints().items():
@@ -121,6 +154,7 @@ class Acceptance:
 
     def _accepts_obstacle(self, endpoint: str, obstacle: NotExamined) -> bool:
         entries = [each for each in map(self._entries.get, names_of(endpoint)) if isinstance(each, AcceptedEndpoint)]
+        entries += self._renamed_entries(endpoint, self._results.endpoints[endpoint])
         is_listed = any(obstacle.code in entry.obstacles or not entry.obstacles for entry in entries)
         return is_listed and self._is_acceptable(obstacle)
 
@@ -180,7 +214,9 @@ class Acceptance:
             return new
         return _merged(replace(old, sighting=replace(old.sighting, tests=tests)), new)
 
-    def _entry_for(self, findings: Sequence[Finding], stale: Sequence[PluginEntry]) -> AcceptedFinding:
+    def _entry_for(
+        self, findings: Sequence[Finding], stale: Sequence[PluginEntry], group: Key | None
+    ) -> AcceptedFinding:
         finding = findings[0]
         peers = [each for each in findings if each.is_harmful == finding.is_harmful]
         entry = AcceptedFinding(
@@ -189,9 +225,14 @@ class Acceptance:
             is_note=not finding.is_harmful,
             affects=tuple(sorted({name for each in peers for name in each.affects})),
             sighting=self._reach.sighting_of(peers),
+            part_of=group,
         )
         earlier = self.entry_at(finding) or next((each for each in stale if _has_moved(each, entry)), None)
-        return replace(entry, reason=earlier.reason) if earlier else entry
+        return (
+            replace(entry, reason=earlier.reason, part_of=earlier.group)
+            if isinstance(earlier, AcceptedFinding)
+            else entry
+        )
 
 
 def _merged(old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:

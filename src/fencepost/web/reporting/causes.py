@@ -3,6 +3,7 @@
 The reports show and count a ``Cause`` as one finding. It has all that is to be fixed in one function. One transaction
 fixes all crashes of a request, so a function with nothing but crashes joins another one that has crashes at all of its
 endpoints. It brings no new endpoint along, so a shared helper cannot chain unrelated functions together.
+Two functions are also joined if their worst findings are the same bug, as when two views rely on one form's check.
 
 Accepted entries and regression tests are finer: there is one for each ``Key``.
 """
@@ -54,7 +55,9 @@ def find_causes(findings: Iterable[Finding], notes: Sequence[Finding] = ()) -> l
     functions = [cause.findings for cause in by_function(findings)]
     for own in sorted(functions, key=lambda each: (not _has_race(each), -len(_crashing_endpoints(each)))):
         hosts = [group for group in groups if _crashing_endpoints(own) <= _crashing_endpoints(group)]
-        if hosts and not _has_race(own):
+        if _has_race(own):
+            hosts = [group for group in groups if _is_same_bug(own[0], group[0])]
+        if hosts:
             hosts[0] += own
         else:
             groups.append(list(own))
@@ -78,6 +81,12 @@ def by_function(findings: Iterable[Finding]) -> list[Cause]:
     for finding in sorted(findings, key=importance):
         members.setdefault(function_of(finding), []).append(finding)
     return [Cause(each) for each in members.values()]
+
+
+def _is_same_bug(one: Finding, other: Finding) -> bool:
+    """Return whether two races rest on the same line's stale read, and do the same harm."""
+    is_same_harm = (one.symptom, one.subject, one.affects) == (other.symptom, other.subject, other.affects)
+    return is_same_harm and one.stale_read is not None and one.stale_read == other.stale_read
 
 
 def _has_race(findings: Iterable[Finding]) -> bool:

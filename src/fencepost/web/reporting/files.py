@@ -47,7 +47,7 @@ def accept_findings(report: Report) -> Report:
         return replace(report, update=f"{name} is unchanged, because the run is incomplete")
     try:
         report = replace(report, entries=read_entries(path))  # it may have been edited during the run
-        entries = report.acceptance.updated_entries(with_notes=report.options.strict)
+        entries = report.acceptance.updated_entries(with_notes=report.options.strict, causes=report.failing)
         update = update_accepted(path, report.entries, entries)
     except (ConfigError, OSError) as error:
         return _with_error(report, f"cannot update {name}: {error}")

@@ -1,15 +1,16 @@
 """Renders ``web.html`` from the template of that name."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from fencepost.base.text import one_line
+from fencepost.base.text import counted, one_line
 from fencepost.findings.headlines import Headline
 from fencepost.findings.paths import relative_path
 from fencepost.findings.templates import load_template
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import describe_explorations
+from fencepost.web.reporting.filters import Option, filters_for
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
     describe_entry,
@@ -32,12 +33,25 @@ _HEAD_OF_EVERY_RELEASE = re.compile(
 )
 
 
-def headlines_of(causes: Sequence[Cause], level: str) -> list[Headline]:
+def headlines_of(causes: Sequence[Cause], level: str, filters: Mapping[str, Sequence[Option]]) -> list[Headline]:
     headlines = []
     for cause in causes:
         diagnostic = cause.worst.diagnostic.printable()
-        headlines.append(Headline(level, diagnostic.message, cause.worst.symptom, diagnostic.location))
+        classes = [each.css_class for options in filters.values() for each in options if cause in each.causes]
+        headlines.append(
+            Headline(level, diagnostic.message, cause.worst.symptom, diagnostic.location, _evidence_of(cause), classes)
+        )
     return headlines
+
+
+def _evidence_of(cause: Cause) -> str:
+    finding = cause.worst
+    difference = finding.diagnostic.printable().difference
+    texts = [finding.evidence.code if finding.evidence else "no evidence of a consequence"]
+    if difference:
+        texts.append(str(difference))
+    others = len(cause.parts) - 1
+    return ": ".join(texts) + (f" (and {counted(others, 'more part')})" if others else "")
 
 
 _TEMPLATE_FUNCTIONS = (
@@ -47,6 +61,7 @@ _TEMPLATE_FUNCTIONS = (
     describe_found,
     describe_settings,
     dismissals_of,
+    filters_for,
     headlines_of,
     one_line,
     place_of,

@@ -1,6 +1,6 @@
 """The words that the terminal, the page and the annotations share."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from fencepost.base.text import counted, listed, one_line
 from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
@@ -11,6 +11,7 @@ from fencepost.web.data.results import Competition, Fix, Pairs
 from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason
 from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_trials
+from fencepost.web.reporting.pull_requests import exposure_of
 from fencepost.web.reporting.report import Report, abridged
 
 
@@ -20,6 +21,8 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
     others = [name for name in cause.endpoints if name not in finding.endpoints]
     if verbose and others and finding is cause.worst:
         notes.append(f"this finding also concerns {listed(others)}")
+    if not report.acceptance.accepts(finding) and (exposure := exposure_of(finding, report.results.edits)):
+        notes.append(exposure)
     if entry := report.acceptance.entry_at(finding):
         if new := report.acceptance.newly_affected(finding):
             notes.append(f"what is accepted here affects {listed(entry.affects)}, but this affects {listed(new)}")
@@ -60,7 +63,20 @@ def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
             text = f"{abridged(each)}, for which no fix was found" if report.options.tries_fixes else abridged(each)
             is_shown = advice == worst.diagnostic.help and not fixes.of(worst)
             remarks.append(Remark("also", text if is_shown else f"{text}; {advice}"))
-    return remarks
+    return remarks + _remarks_on_notes(report, cause)
+
+
+def _remarks_on_notes(report: Report, cause: Cause) -> list[Remark]:
+    """Give the worst note in the functions of an error its line, which it would have had without that error."""
+    notes = [finding for finding in cause.parts if not report.is_error(finding)]
+    if not notes or not notes[0].is_listed:
+        return []
+    return [Remark("also", f"a note: {one_line(notes[0].diagnostic.message)}{count_of_others(notes)}")]
+
+
+def count_of_others(notes: Sequence[Finding]) -> str:
+    """Return what follows the first of these notes if it stands for all."""
+    return f" (and {counted(len(notes) - 1, 'more note')})" if len(notes) > 1 else ""
 
 
 def advice_on_obstacles(report: Report) -> str:
@@ -123,9 +139,10 @@ def describe_entry(entry: PluginEntry) -> str:
 
 def _remark_on_former_entries(report: Report) -> str:
     count = sum(all(map(report.acceptance.is_accepted_for_another, cause.findings)) for cause in report.accepted)
-    if not count:
-        return ""
-    return f" ({count:,} only through a helper shared with another endpoint; --fencepost-accept tells them apart)"
+    if count:
+        return f" ({count:,} only through a helper shared with another endpoint; --fencepost-accept tells them apart)"
+    moved = sum(any(map(report.acceptance.has_moved, cause.findings)) for cause in report.accepted)
+    return f" ({moved:,} in code that has moved; --fencepost-accept updates the place)" if moved else ""
 
 
 def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
@@ -171,7 +188,7 @@ def _describe_edits(report: Report) -> str:
     if edits.reasons_for_all:
         later = " from then on" if edits.unaffected else ""
         return f"since {report.options.revision}, {min(edits.reasons_for_all)}, so any request was examined{later}"
-    text = f"only the tests were examined that can reach code which differs from {report.options.revision}"
+    text = f"only the requests were examined that can reach what differs from {report.options.revision}"
     if unaffected := edits.unaffected - report.results.endpoints.keys():
         text += f", which leaves out {counted(len(unaffected), 'endpoint')}"
     if unreached := edits.functions - edits.reached:

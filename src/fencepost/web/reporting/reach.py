@@ -97,6 +97,17 @@ class Reach:
             budget=self.effort.budget,
         )
 
+    def has_seen(self, name: str) -> bool:
+        """Return whether a test has used an endpoint, even if that was then left out."""
+        results = self.results
+        return any(name in names_of(own) for own in (*results.endpoints, *results.excluded, *results.edits.unaffected))
+
+    def has_repeated(self, test: str, endpoint: str) -> bool:
+        """Return whether the requests of a test to an endpoint have had their turn, perhaps under a new name."""
+        edits = self.results.edits
+        is_left_out = endpoint in edits.unaffected and (test, endpoint) not in edits.links
+        return self.scope.is_gone(test) or (test in self.scope.outcomes and not is_left_out)
+
     def has_examined(self, sighting: Sighting) -> bool:
         """Return whether its requests were replayed. Another test of their endpoints may take another branch."""
         if self.results.has_failed_tests and any(map(self.scope.is_gone, sighting.tests)):

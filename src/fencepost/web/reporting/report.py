@@ -17,6 +17,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.causes import Cause, by_function, by_key, find_causes, joined_by_fix, key_of
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
+from fencepost.web.reporting.pull_requests import is_in_changed_code
 from fencepost.web.reporting.reach import Effort, Reach, Scope
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
 from fencepost.web.reporting.verdict import Breakdown, Doubt, Status, Verdict, count_replayed
@@ -98,7 +99,7 @@ class Report:
     def failing(self) -> list[Cause]:
         """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new."""
         causes = find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
-        return joined_by_fix(causes, self.results.fixes)
+        return sorted(joined_by_fix(causes, self.results.fixes), key=lambda cause: not self.is_changed(cause))
 
     @cached_property
     def accepted(self) -> list[Cause]:
@@ -107,7 +108,12 @@ class Report:
     @cached_property
     def notes(self) -> list[Cause]:
         """The notes of each function that has no new error."""
-        return [cause for cause in by_function(self._new) if not self.is_error(cause.worst)]
+        causes = [cause for cause in by_function(self._new) if not self.is_error(cause.worst)]
+        return sorted(causes, key=lambda cause: not self.is_changed(cause))
+
+    def is_changed(self, cause: Cause) -> bool:
+        """Return whether a cause is in code that differs from the revision of ``--fencepost-changed``."""
+        return any(is_in_changed_code(finding, self.results.edits) for finding in cause.findings)
 
     def is_error(self, finding: Finding) -> bool:
         return finding.is_harmful or self.options.strict

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from rich.text import Text
 
-from fencepost.base.text import ELLIPSIS, one_line
+from fencepost.base.text import one_line
 from fencepost.findings import styles
 from fencepost.findings.diagnostics import Diagnostic, Entry, Role
 from fencepost.findings.layout import INDENT, Level, Remark, compact_lines, diagnostic_lines, error_lines, heading_lines
@@ -16,6 +16,7 @@ from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
+    count_of_others,
     describe_entry,
     describe_found,
     describe_settings,
@@ -74,7 +75,7 @@ def _short_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
         yield _short_lines(report, cause, width, has_timeline=True)
     others = report.failing[MAX_TIMELINES:]
     yield [line for cause in others for line in _short_lines(report, cause, width, has_timeline=False)]
-    yield [_note_line(cause.worst, width) for cause in report.notes if cause.worst.is_listed]
+    yield [line for cause in report.notes if cause.worst.is_listed for line in _note_lines(cause, width)]
 
 
 def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timeline: bool) -> list[Text]:
@@ -85,13 +86,14 @@ def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timelin
     return lines + _reproduction_lines(report, finding, has_file=has_timeline)
 
 
-def _note_line(finding: Finding, width: int | None) -> Text:
-    label = Text(f"{Level.NOTE}[{finding.symptom}]: ", Level.NOTE.style)
-    line = Text.assemble(label, place_of(finding), ": ", one_line(finding.diagnostic.message))
-    if width and line.cell_len > width:
-        line.truncate(width - len(ELLIPSIS))
-        line.append(ELLIPSIS)
-    return line
+def _note_lines(cause: Cause, width: int | None) -> list[Text]:
+    """Return the worst note of a function. It is never cut off, since its consequence comes last."""
+    finding = cause.worst
+    label = f"{Level.NOTE}[{finding.symptom}]:"
+    text = f"{label} {place_of(finding)}: {one_line(finding.diagnostic.message)}{count_of_others(cause.parts)}"
+    lines = [Text(line) for line in (styles.wrap(text, width, hanging_indent=len(INDENT)) if width else [text])]
+    lines[0].stylize(Level.NOTE.style, 0, len(label))
+    return lines
 
 
 def _full_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
