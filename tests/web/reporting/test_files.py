@@ -1,6 +1,7 @@
 """The results directory and the annotations."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,8 @@ import pytest
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Results
+from fencepost.web.data.rules import Evidence
+from fencepost.web.reporting import page
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import write_results
 from tests.web.reporting.samples import accepting, blocked, crash, race, report_of, results_of, text_of
@@ -66,6 +69,16 @@ def test_the_page_has_each_part_of_the_report():
     for text in ["POST /b shows half-done", "assert 1 &lt; 2", "<h2>Notes", "<h2>Accepted", "no longer shows"]:
         assert text in page
     assert page.count('class="timeline"') == 5
+
+
+def test_each_filter_of_the_page_hides_the_findings_that_lack_its_option():
+    findings = [race("buy", evidence=Evidence.WRONG_VALUE), race("sell", evidence=Evidence.DOUBLE_GAIN)]
+    text = page.render(report_of(results_of(*findings)))
+    assert re.findall(r"<label>(\w+)", text) == ["Evidence", "Endpoint"]
+    (option,) = re.findall(r'<option value="([\w-]+)">wrong-value \(1\)', text)
+    assert f'option[value="{option}"]:checked) .finding:not(.{option}) {{ display: none; }}' in text
+    rows = re.findall(r'<details class="finding (.*?)".*?<span class="evidence">(.*?)<', text, re.DOTALL)
+    assert [evidence for classes, evidence in rows if option in classes.split()] == ["wrong-value"]
 
 
 def test_only_the_regression_tests_of_earlier_runs_are_deleted():

@@ -84,13 +84,13 @@ def test_partners_are_replayed_only_if_an_affected_request_may_need_them():
         assert drain(backlog) == expected
 
 
-def test_partners_that_fill_the_backlog_do_not_hold_up_the_tests():
+def test_partners_do_not_hold_up_the_tests_and_wait_only_while_the_pool_would_keep_them():
     backlog = Backlog(Options())
-    for number in range(backlogs.MAX_JOBS):
-        submit(backlog, str(number), is_partner=True, checkpoints=[mock.Mock()])
-    assert not is_reached(backlog, Goal.ROOM)
-    assert advance(backlog) == "0"
+    for number in range(backlogs.POOL_SIZE):
+        submit(backlog, str(number), is_partner=True, checkpoints=[mock.Mock()], memory_bytes=2**30)
     assert is_reached(backlog, Goal.ROOM)
+    submit(backlog, "one more", is_partner=True, checkpoints=[mock.Mock()])
+    assert advance(backlog) == "0"
 
 
 def test_a_partner_stands_in_for_a_later_request_as_it_does_in_a_full_run():

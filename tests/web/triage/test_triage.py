@@ -1,6 +1,7 @@
 """Only an outcome that does harm fails the run, and it is named after that harm."""
 
 import json
+import re
 from collections import Counter
 from urllib.parse import urlencode
 
@@ -159,7 +160,7 @@ def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
 def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     findings = project("django_triage").run("test_tab.py::test_printing").report["findings"]
     (finding,) = [each for each in findings if each["harmful"]]
-    assert "an update of club_member.balance is lost" in finding["message"]
+    assert re.search(r"club_member\.balance is -?\d+, not -?\d+$", finding["message"])
     assert "reads club_member" in finding["notes"][0]
 
 

@@ -8,7 +8,7 @@ from fencepost.findings.diagnostics import Difference
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Consequence
 from fencepost.web.data.units import UnitKind
-from fencepost.web.execution.changes import NULL, Change, ChangeType, inserted_tables
+from fencepost.web.execution.changes import DATE, NULL, NUMBER, Change, ChangeType, inserted_tables
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage import values
@@ -80,8 +80,9 @@ def _in_responses(race: HarmfulRace, reference: RequestRun) -> Discrepancy | Non
     if kind is UnitKind.REQUEST and wrong:
         actual, expected = " and ".join(run.outlines), " and ".join(reference.outlines)
         difference = Difference("the responses are", actual, f"{WITHOUT_RACE} gives", (expected,))
-        refusal = next((each for each in reference.outlines if each not in run.outlines), wrong[0][1])
-        phrase = f"both change {harm.subject}, although one should get {refusal}"
+        statuses = [each for each in reference.outlines if each.startswith("4")]  # a page or a redirect says too little
+        refusal = f"get {statuses[0]}" if statuses else "be refused"
+        phrase = f"both change {harm.subject}, although one should {refusal}"
     elif harm.is_only_in_responses and race.baseline.accepts_too_many(run):
         expected = "another answer to the second one, which then writes nothing"
         difference = Difference(
@@ -108,7 +109,7 @@ def _in_rows(
                 f"the row of {table} with {change.row} is", actual, f"{without} leaves it", (expected,)
             )
             return Discrepancy(
-                difference, f"{table} {'loses' if change in harm.extra else 'keeps'} a row that it should not"
+                difference, f"{table} {'loses a row' if change in harm.extra else 'keeps a deleted row'}"
             )
         count, usual = (inserted_tables(each.with_logs().changes)[table] for each in (run, reference))
         if count != usual:
@@ -124,10 +125,11 @@ def _in_cell(harm: Harm, change: Change, without: str, is_amount: IsAmount | Non
     )
     subject = f"{change.table}.{change.column} of the row with {change.row} is"
     difference = Difference(subject, actual, f"{without} leaves", (expected,))
-    if not all(
-        values.is_state(replace(change, after=value)) for value in (actual, expected)
-    ):  # a text or a key says nothing in a headline
-        return Discrepancy(difference, f"{change.name} {'is left empty' if actual == NULL else 'has the wrong value'}")
+    is_short = all(values.is_state(replace(change, after=value)) for value in (actual, expected))
+    if not is_short:  # a long text or a key says nothing in a headline
+        is_lost = harm.symptom is Symptom.LOST_UPDATE or actual == NULL
+        phrase = f"an update of {change.name} is lost" if is_lost else f"{change.name} has the wrong value"
+        return Discrepancy(difference, phrase)
     is_added_to = is_amount(change) if is_amount and change.is_quantity else harm.symptom is Symptom.APPLIED_TWICE
     consequence = Consequence.WRONG_NUMBER if change.is_quantity and is_added_to else Consequence.OTHER
     return Discrepancy(difference, f"{change.name} is {_spelled(actual)}, not {_spelled(expected)}", consequence)
@@ -155,4 +157,6 @@ def _in_new_row(actual: Change, expected: Change, without: str) -> Discrepancy:
 
 
 def _spelled(value: str) -> str:
-    return {"t": "true", "f": "false"}.get(value, value)
+    if value == NULL or NUMBER.fullmatch(value) or DATE.fullmatch(value):
+        return value
+    return {"t": "true", "f": "false"}.get(value, f"'{value}'")

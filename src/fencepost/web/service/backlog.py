@@ -10,7 +10,8 @@ Invariants
 - Each open job keeps a fork of the test process alive. So the tests wait while the backlog is full, and memory does not
   grow with the suite. That cannot deadlock: a job stands by only for an earlier one, and the earliest never does.
 - Pairs from different tests are jobs too. The ``Pool`` chooses them, and has a fixed size.
-- A partner is replayed once, for its footprint. It waits until a pair may need that, or until it takes up room.
+- A partner is replayed once, for its footprint. Partners take no room until a pair may need that, or until there
+  are more of them than the pool would keep.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
 - The trials of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
 - Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
@@ -47,7 +48,7 @@ from fencepost.web.replay.checkpoint import branch_of, keep_branching
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.fixes import FixSearch
-from fencepost.web.service.pool import Choice, Member, Pool
+from fencepost.web.service.pool import POOL_SIZE, Choice, Member, Pool
 from fencepost.web.service.readers import Readers, chosen_notes
 
 MAX_JOBS = 64
@@ -115,7 +116,7 @@ class Backlog:
         self._pool = Pool(options.max_pairs)
         self._has_pool = options.max_pairs != 0
         self._needs_partners = False
-        """Whether a request that is no partner has come for the pool."""
+        """Whether the partners are to be replayed."""
         self._readers = Readers()
         self._fix_search = FixSearch() if options.tries_fixes else None
         self._newcomers: dict[int, Member] = {}
@@ -174,7 +175,7 @@ class Backlog:
         with self._changed:
             self._have_tests_ended = True
             for open_job in list(self._open):
-                if open_job.job.is_partner and open_job.examiner is None and not self._needs_partners:
+                if open_job.job.is_partner and not self._needs_partners:
                     self._remove(open_job)
                     self._deduplicator.withdraw(open_job.number, open_job.job.features)
             self._update()
@@ -245,11 +246,13 @@ class Backlog:
 
     @property
     def _working(self) -> list[OpenJob]:
-        return [each for each in self._open if not each.awaits_readers]
+        jobs = [each for each in self._open if not each.awaits_readers]
+        return jobs if self._needs_partners else [each for each in jobs if not each.job.is_partner]
 
     def _add_newcomer(self, number: int, member: Member) -> None:
         self._newcomers[number] = member
-        self._needs_partners |= not member.recording.is_partner
+        is_overfull = len(self._newcomers) > POOL_SIZE
+        self._needs_partners |= is_overfull or not member.recording.is_partner
 
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
@@ -325,8 +328,6 @@ class Backlog:
 
     def _is_ready(self, open_job: OpenJob, examiner: int) -> bool:
         if open_job.examiner is None:
-            if open_job.job.is_partner and not (self._needs_partners or self._is_full(self._working)):
-                return False
             return self._need_for(open_job) is Need.NEEDED
         return open_job.examiner == examiner and not open_job.is_running
 

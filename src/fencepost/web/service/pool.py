@@ -49,6 +49,7 @@ MAX_DISCOVERED = 12
 """The further room for discovered functions, which must not push out a request."""
 MAX_REFUSED = 8
 """The further room for refused requests."""
+POOL_SIZE = MAX_MEMBERS + MAX_DISCOVERED + MAX_REFUSED
 
 
 @dataclass(eq=False)
