@@ -314,6 +314,24 @@ def test_an_edit_to_a_model_or_a_template_affects_only_what_can_use_it(tmp_path,
 
 
 @pytest.mark.unit
+def test_a_constant_of_a_module_that_is_handed_around_affects_what_may_read_it(tmp_path):
+    bodies = {
+        "shows_it": "render('limit.html', {'conf': conf})",
+        "shows_another": "render('title.html', {'conf': conf})",
+        "gets_it": "getattr(conf, 'LIMIT')",
+        "gets_another": "getattr(conf, 'TITLE')",
+        "gets_any": "vars(conf)",
+    }
+    files = {
+        "conf.py": "LIMIT = 'new'",
+        "limit.html": "{{ conf.LIMIT }}",
+        "title.html": "{{ conf.TITLE }}",
+        "views.py": "import conf" + "".join(f"\n@app.post('/')\ndef {name}(): {body}" for name, body in bodies.items()),
+    }
+    assert code_of(impact_in(tmp_path, files)) == {"shows_it", "gets_it", "gets_any"}
+
+
+@pytest.mark.unit
 def test_a_new_registration_affects_only_its_view(tmp_path):
     source = "class Orders: ...\nclass Users: ...\nrouter.register('new', Orders)\nrouter.register('users', Users)"
     impact = impact_in(tmp_path, {"api.py": source})

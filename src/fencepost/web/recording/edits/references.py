@@ -10,18 +10,19 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.web.recording.edits.definitions import Definition, Function, Kind
+from fencepost.web.recording.edits.definitions import Definition, Function, Kind, last_name
 from fencepost.web.recording.edits.files import is_path_of
 from fencepost.web.recording.edits.modules import Module, Modules, module_of
 
 _ANY = "*"
+_HELD = "."
 _DOTTED_PATH = re.compile(r"\w+(?:[.:]\w+)*")
 _TEMPLATE_CODE = re.compile(r"\{\{.*?\}\}|\{%.*?%\}", re.DOTALL)
 _QUOTED = re.compile(r"""["']([^"'\s]+)["']""")
 
 
 class _Symbol(NamedTuple):
-    """A name in a module, or ``_ANY`` of its names."""
+    """A name in a module, or ``_ANY`` of its names. ``_HELD`` stands for the module as a value that is only stored."""
 
     module: Module
     name: str
@@ -50,7 +51,7 @@ class References:
         """The names to which ``from`` has bound a given one."""
         self._bound_modules: defaultdict[_Symbol, set[Module]] = defaultdict(set)
         """The modules for which a name stands."""
-        self._by_symbol: defaultdict[_Symbol, list[Definition]] = defaultdict(list)
+        self._by_symbol: defaultdict[tuple[Module, str], list[Definition]] = defaultdict(list)
         self._by_attribute: defaultdict[str, list[Definition]] = defaultdict(list)
         self._by_string: defaultdict[str, list[Definition]] = defaultdict(list)
 
@@ -78,8 +79,12 @@ class References:
         if definition.owner:
             return self.with_attribute([definition.name])
         aliases = self._with_aliases(_Symbol(module_of(definition.file), definition.name))
-        symbols = [*aliases, *(_Symbol(alias.module, _ANY) for alias in aliases)]
-        return _in_order(user for symbol in symbols for user in self._by_symbol[symbol] if user is not definition)
+        users = [user for alias in aliases for user in (*self._by_symbol[alias], *self._by_symbol[alias.module, _ANY])]
+        for alias in aliases:
+            holders = self._by_symbol[alias.module, _HELD]
+            # With `render(page, {"conf": conf})`, a variable of `conf` matters only where its name is mentioned.
+            users += self.with_attribute([alias.name]) if holders and definition.kind is Kind.VARIABLE else holders
+        return _in_order(user for user in users if user is not definition)
 
     def naming_file(self, file: str) -> list[Definition]:
         """Return the definitions that have the end of the path of a file in a string."""
@@ -139,6 +144,7 @@ class References:
     def _symbols_in(self, definition: Definition) -> Iterator[_Symbol]:
         own = module_of(definition.file)
         qualifiers = {node.value for node in definition.nodes if isinstance(node, ast.Attribute)}
+        looked_into = {node for call in definition.nodes if isinstance(call, ast.Call) for node in _inspected_by(call)}
         for node in definition.nodes:
             match node:
                 case ast.Name(id="globals"):
@@ -149,8 +155,10 @@ class References:
                     yield from (_Symbol(module, name) for module in self._modules_for(qualifier, own))
                 case ast.Constant(value=str(text)) if _DOTTED_PATH.fullmatch(text):
                     yield from self._symbols_in_path(re.split("[.:]", text))
-            if node not in qualifiers:  # a module may be a value, as in `getattr(handlers, name)`
-                yield from (_Symbol(module, _ANY) for module in self._modules_for(node, own))
+            if node not in qualifiers:
+                yield from (
+                    _Symbol(each, _ANY if node in looked_into else _HELD) for each in self._modules_for(node, own)
+                )
 
     def _symbols_in_path(self, parts: Sequence[str]) -> Iterator[_Symbol]:
         for end in range(1, len(parts)):
@@ -170,6 +178,13 @@ class References:
 
 def _in_order(definitions: Iterable[Definition]) -> list[Definition]:
     return sorted(set(definitions), key=lambda each: (each.file, each.node.lineno, each.name))
+
+
+def _inspected_by(call: ast.Call) -> list[ast.expr]:
+    """Return the arguments of which a call may use any attribute, as ``getattr(handlers, name)`` does."""
+    if last_name(call) in ("getattr", "hasattr") and any(isinstance(each, ast.Constant) for each in call.args[1:2]):
+        return []
+    return [*call.args, *(keyword.value for keyword in call.keywords)]
 
 
 def _attributes_in(definition: Definition) -> Iterator[str]:
