@@ -99,7 +99,7 @@ def test_both_lines_are_shown(outcome, lines):
     ("route", "advice"),
     [
         ("through_setter", "select_for_update() inside transaction.atomic()"),
-        ("through_service", "select_for_update(), or"),
+        ("through_service", "an F() expression"),
         ("locks_late", "taken only after the read"),
         ("unlocks_early", "released before the write"),
         ("locks_nothing", "holds only the rows that exist"),

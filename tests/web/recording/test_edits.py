@@ -450,7 +450,7 @@ def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it
 @pytest.mark.parametrize(
     ("source", "installed", "expected"),
     [
-        (VIEWS + "urlpatterns += [edited()]", None, "::edited, which runs when the application is loaded"),
+        (VIEWS + "urlpatterns += [edited()]", None, "installed/edited_module.py:15"),
         (VIEWS + "id(edited)", None, "can be reached from src/edited_module.py:15, which runs on import"),
         (VIEWS, VIEWS.replace("new", "old"), "src/edited_module.py, whose calls cannot be watched in "),
     ],

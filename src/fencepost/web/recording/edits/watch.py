@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from fencepost.findings.paths import relative_path
 from fencepost.web.data.results import Results
 from fencepost.web.recording.edits.files import is_path_of
 from fencepost.web.recording.edits.impact import Impact
@@ -105,9 +106,8 @@ class Watch:
         if all(trace.discovered for trace in running):
             self._left_behind[mark] = None
         if not self._reason_for_all and (not self._have_tests_begun or _is_importing()):
-            self._reason_for_all = (
-                f"an edit to {mark.edit} affects {mark.place}, which runs when the application is loaded"
-            )
+            link = "" if mark.place == mark.edit else f"can be reached from {mark.place}, which "
+            self._reason_for_all = f"{mark.edit} has changed, and {link}is called on start-up by {_line_of_module()}"
 
     def note_model(self, model: type, edit: str) -> None:
         """Take note of an affected class, which may have a table."""
@@ -215,6 +215,12 @@ def _have_same_content(one: Path, other: Path) -> bool:
         return one.read_bytes() == other.read_bytes()
     except OSError:  # as for a module in a ZIP file
         return False
+
+
+def _line_of_module() -> str:
+    """Return the innermost line on the stack that is outside of any function."""
+    lines = [(frame.f_code, line) for frame, line in traceback.walk_stack(None) if frame.f_code.co_name == "<module>"]
+    return next((f"{relative_path(code.co_filename)}:{line}" for code, line in lines), "pytest")
 
 
 def _is_importing() -> bool:
