@@ -98,7 +98,7 @@ def test_both_lines_are_shown(outcome, lines):
 @pytest.mark.parametrize(
     ("route", "advice"),
     [
-        ("through_setter", "select_for_update() inside transaction.atomic()"),
+        ("through_setter", "an F() expression"),
         ("through_service", "an F() expression"),
         ("locks_late", "taken only after the read"),
         ("unlocks_early", "released before the write"),

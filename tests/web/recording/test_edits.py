@@ -413,6 +413,7 @@ class Edited(View):
 def same(request=None): ...
 def edited(request=None):
     "Text."
+    id(request)
     return "new"
 class router:
     register = id
@@ -439,6 +440,13 @@ def test_affected_code_outside_of_a_request_affects_the_later_requests_of_its_te
 
 
 @pytest.mark.unit
+def test_a_function_that_only_returns_may_run_on_import(watched):
+    source = "def limit(): return 'new'\nLIMIT = limit()\ndef limited(request=None): LIMIT\ndef same(request=None): ..."
+    module, run_test = watched(f"{source}\nurlpatterns = [each for each in (limited, same)]")
+    assert run_test(module.same, module.limited).is_affected == [False, True]
+
+
+@pytest.mark.unit
 def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it(watched):
     _, run_test = watched("", other_files={"templates/edited.html": "new"})
     pages = {"edited.html": "", "same.html": "", "child.html": "{% extends parent %}"}
@@ -450,8 +458,8 @@ def test_a_request_that_renders_an_edited_template_is_affected_whatever_names_it
 @pytest.mark.parametrize(
     ("source", "installed", "expected"),
     [
-        (VIEWS + "urlpatterns += [edited()]", None, "installed/edited_module.py:15"),
-        (VIEWS + "id(edited)", None, "can be reached from src/edited_module.py:15, which runs on import"),
+        (VIEWS + "urlpatterns += [edited()]", None, "installed/edited_module.py:16"),
+        (VIEWS + "id(edited)", None, "can be reached from src/edited_module.py:16, which runs on import"),
         (VIEWS, VIEWS.replace("new", "old"), "src/edited_module.py, whose calls cannot be watched in "),
     ],
     ids=["called on import", "registered on import", "outdated copy"],

@@ -9,6 +9,7 @@ from unittest import mock
 import pytest
 
 from fencepost.web.data.channel import Channel
+from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
@@ -101,6 +102,25 @@ def test_a_partner_stands_in_for_a_later_request_as_it_does_in_a_full_run():
     backlog.note_end_of_tests()
     assert drain(backlog) == []
     assert (backlog.results().endpoints, backlog.results().edits.unaffected) == ({}, {"a"})
+
+
+@pytest.mark.parametrize("lags_behind", [False, True])
+def test_the_pool_learns_of_requests_and_pairs_in_the_order_of_the_tests(monkeypatch, lags_behind):
+    pool = mock.MagicMock()
+    monkeypatch.setattr(backlogs, "Pool", lambda _limit: pool)
+    backlog = Backlog(Options())
+
+    def survey():
+        backlog.put_back(backlog.take(0), JobState(is_examined=True, is_finished=True, footprint=Footprint()))
+
+    submit(backlog, "a", checkpoints=[mock.Mock()])
+    if not lags_behind:
+        survey()
+    submit(backlog, "b", "c")
+    if lags_behind:
+        survey()
+    backlog.note_end_of_tests()
+    assert [name for name, _, _ in pool.method_calls] == ["rivals_of", "add", "exclude", "drain"]
 
 
 def test_a_job_stays_with_the_examiner_that_has_begun_it():

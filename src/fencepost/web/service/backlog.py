@@ -21,7 +21,7 @@ Invariants
 import contextlib
 import threading
 import time
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
@@ -43,7 +43,7 @@ from fencepost.web.data.jobs import (
 from fencepost.web.data.obstacles import Unreached, Unsuitable
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import RecordedUnit
-from fencepost.web.data.results import Results
+from fencepost.web.data.results import Pair, Results
 from fencepost.web.replay.checkpoint import branch_of, keep_branching
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
@@ -121,6 +121,8 @@ class Backlog:
         self._fix_search = FixSearch() if options.tries_fixes else None
         self._newcomers: dict[int, Member] = {}
         """The requests that are still to join the pool, by the number of their job."""
+        self._pairs_of_tests: deque[tuple[int, Pair]] = deque()
+        """The pairs of one test that the pool does not know of yet, each with the number of the job before it."""
         self._have_tests_ended = False
         self._numbers = 0
         self._stages = 0
@@ -143,7 +145,7 @@ class Backlog:
     def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         with self._changed:
             if job.is_pair and not job.is_rivalry:
-                self._pool.exclude(job.pair)
+                self._pairs_of_tests.append((self._numbers, job.pair))
             if job.is_partner and not job.is_other_payload:
                 self._deduplicator.leave_out(job.features)
                 job = replace(job, features=frozenset({("partner", self._numbers)}))
@@ -280,6 +282,7 @@ class Backlog:
         """
         unbegun = {each.number for each in self._open if not each.stages}
         for number in list(takewhile(lambda number: number not in unbegun, self._newcomers)):
+            self._exclude_pairs_before(number)
             member = self._newcomers.pop(number)
             if member.footprint is None:
                 member.checkpoint.close()
@@ -291,14 +294,21 @@ class Backlog:
             for choice in self._pool.add(member):
                 self._open_pair(choice)
         if self._have_tests_ended and not self._newcomers:
+            self._exclude_pairs_before(self._numbers + 1)
             for choice in self._pool.drain():
                 self._open_pair(choice)
+
+    def _exclude_pairs_before(self, number: int) -> None:
+        """Tell the pool of no later pair. Its choice would then depend on how far the tests are ahead."""
+        while self._pairs_of_tests and self._pairs_of_tests[0][0] < number:
+            _, pair = self._pairs_of_tests.popleft()
+            self._pool.exclude(pair)
 
     def _open_pair(self, members: Choice, rivalry: Features | None = None) -> None:
         requests = [member.recording for member in members]
         job = Job(
             requests=requests,
-            features=rivalry or features_of_pair(*requests),
+            features=rivalry or frozenset({("from the pool", features_of_pair(*requests))}),
             is_from_pool=True,
             is_rivalry=rivalry is not None,
             memory_bytes=sum(member.memory_bytes for member in members),

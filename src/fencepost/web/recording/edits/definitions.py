@@ -128,6 +128,23 @@ def differing(ours: Sequence[Definition], theirs: Sequence[Definition]) -> list[
     return found
 
 
+def only_returns(function: Function) -> bool:
+    """Return whether a function does nothing but build its result, as a decorator that defines a wrapper does.
+
+    Whatever it makes then goes to its caller, which mentions it. It leaves no callback behind on its own.
+    """
+    return all(map(_only_builds, function.body))
+
+
+def _only_builds(statement: ast.stmt) -> bool:
+    match statement:
+        case ast.If(body=body, orelse=other):
+            return all(map(_only_builds, body + other))
+        case ast.FunctionDef(decorator_list=decorators) | ast.AsyncFunctionDef(decorator_list=decorators):
+            return all(last_name(each) == "wraps" for each in decorators)
+    return isinstance(statement, ast.Return | ast.Import | ast.ImportFrom)
+
+
 def last_name(node: ast.AST) -> str:
     """Return ``b`` for ``b``, ``a.b`` and ``a.b()``, and an empty string for anything else."""
     match node:

@@ -12,7 +12,7 @@ from types import CodeType, ModuleType
 from typing import Any, Protocol
 
 from fencepost.program.attributes import patch_permanently
-from fencepost.web.recording.edits.definitions import Definition, Function, Kind
+from fencepost.web.recording.edits.definitions import Function, Kind, only_returns
 from fencepost.web.recording.edits.impact import Impact
 
 MARKS = "_@fencepost_marks"
@@ -50,10 +50,12 @@ class MarkingLoader(SourceFileLoader):
         self._definitions = [each for each in impact.code if each.file == file]
         self._marks: dict[_Position, Mark] = {}
         for definition in self._definitions:
+            edit = impact.code[definition]
+            uses_only_data = definition not in impact.callers
             for place, node in definition.functions():
-                self._marks[_position_of(node)] = self._mark(definition, place)
+                self._marks[_position_of(node)] = Mark(place, edit, uses_only_data or only_returns(node))
             if definition.kind is Kind.ROUTE:
-                self._marks[_position_of(definition.node)] = self._mark(definition, str(definition))
+                self._marks[_position_of(definition.node)] = Mark(str(definition), edit, uses_only_data)
 
     def get_code(self, _name: str) -> CodeType:
         return self.source_to_code(self.get_data(self.path), self.path)
@@ -74,9 +76,6 @@ class MarkingLoader(SourceFileLoader):
             self._observer.note_model(value, edit)
             if definition in self._impact.views:
                 _mark_instances(value, self._observer.note_mark, Mark(str(definition), edit, is_for_requests=True))
-
-    def _mark(self, definition: Definition, place: str) -> Mark:
-        return Mark(place, self._impact.code[definition], definition not in self._impact.callers)
 
 
 @dataclass(frozen=True)
