@@ -1,12 +1,10 @@
-"""The terms of the advice, and what it reads from the source. ``test_wrong_fixes`` has it for whole requests."""
+"""The terms of the advice. ``test_wrong_fixes`` has it for whole requests."""
 
 import pytest
 
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind
 from fencepost.findings.remedies import Circumstances, remedy_for
-from fencepost.program.call_sites import CallSite
-from fencepost.web.explanation.control_flow import branches_between
 
 pytestmark = pytest.mark.unit
 
@@ -29,23 +27,3 @@ def test_a_lock_comes_with_only_what_it_needs(kind, circumstances, addition):
 @pytest.mark.parametrize("layer", [DataLayer.DJANGO, DataLayer.SQLALCHEMY])
 def test_a_constraint_comes_with_its_exception(layer):
     assert "catch the IntegrityError" in remedy_for(Kind.CHECK_THEN_ACT, layer, anomaly=Anomaly.PREDICATE_WRITE_SKEW)
-
-
-SOURCE = """\
-def view(user):
-    assert user
-    row = load()
-    take(row)
-def take(row):
-    row.save()
-    if row.stock:
-        row.save()
-"""
-
-
-@pytest.mark.parametrize(("write", "expected"), [(6, False), (8, True)])
-def test_only_a_branch_between_the_read_and_the_write_counts(tmp_path, write, expected):
-    path = tmp_path / "views.py"
-    path.write_text(SOURCE)
-    read = (CallSite(str(path), 3, "view"),)
-    assert branches_between(read, (CallSite(str(path), write, "take"), CallSite(str(path), 4, "view"))) is expected

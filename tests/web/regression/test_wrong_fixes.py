@@ -45,7 +45,7 @@ def source_for(farm, error, fix):
 
 def test_the_advice_fits_the_case(errors):
     advice = {function: error["help"] for function, error in errors.items()}
-    assert {function for function, text in advice.items() if "F()" in text} == {"sell", "ring_up"}
+    assert not any("F()" in text for text in advice.values())  # that lets two requests pass a check
     assert advice["take"] == "read the row of farm_barn with select_for_update()"
     assert "in the order of their keys" in advice["move"]
     assert "lock farm_barn before farm_till everywhere" in advice["buy"]

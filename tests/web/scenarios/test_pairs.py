@@ -19,7 +19,7 @@ from fencepost.web.service.pool import Member, Pool
 
 EXPECTED = {
     ("cancel", "pay"): "although one should get 409",
-    ("edit_sign",): "with different payloads, market_sign.",
+    ("edit_sign",): "with different payloads, an update of market_sign.",
     ("add_jar", "remove_shelf"): "one fails with IntegrityError on the constraint market_jar_shelf_id_",
     ("open_stand", "stamp_permit"): "locks market_permit and then market_stand",
     ("transfer",): "they deadlock, since they lock rows of market_till in opposite orders",

@@ -14,9 +14,9 @@ from fencepost.web.data.recordings import OrmName
 from fencepost.web.execution.call_sites import name_of
 from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.control_flow import branches_between, is_definition
 from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.places import ReadWindow, Step, is_held, is_lock
+from fencepost.web.explanation.signatures import is_definition
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
@@ -34,13 +34,12 @@ _GIVEN = (
 )
 _STALE_CHECK = "read {table} with {lock} before the check{provisos}"
 _MISSING_ROW = "before the check of {table}, lock a parent row where it is first read, with {lock}{provisos}"
-_NOT_UNIQUE = "add a unique constraint on {table} ({columns}){condition}, and {catch_duplicate}"
+_NOT_UNIQUE = "add a unique constraint on {key}, and {catch_duplicate}"
 _STALE_ROW = "read the row of {table} with {lock}{provisos}"
-_PLAIN_COUNTER = "update {table} with {relative_update}"
 _COMMITS_BETWEEN = "; do not commit between the read and the write"
 _RELEASED = "the lock is released before the write; keep the read and the write in one transaction{and_defer}"
 _TOO_LATE = "the lock is taken only after the read; read again with {lock}, and use only those values"
-_LOCKS_NOTHING = "a lock holds only the rows that exist, so it does not keep out a new one; lock the parent row instead"
+_LOCKS_NOTHING = "a lock holds only the rows that exist, so it does not keep out a new one; {step}"
 _STALE_DESPITE_LOCK = (
     "the lock that is held during the read does not keep the other request out; "
     "have both lock the same row, such as the one that is read"
@@ -58,7 +57,7 @@ _FOR_FAILURES = {
 def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow | None, orm: OrmName) -> str:
     harm = race.harm
     layer = _LAYERS[orm]
-    circumstances = _circumstances(harm, window, orm) if window else Circumstances(allows_relative_update=False)
+    circumstances = _circumstances(window, orm) if window else Circumstances(allows_relative_update=False)
     is_duplicate = harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject))
     if is_duplicate or (window and anomaly is not Anomaly.UNHANDLED_REFUSAL and _inserts_what_it_missed(window)):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
@@ -68,9 +67,7 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     if window is None or kind not in _FIXED_BY_LOCK or anomaly is Anomaly.UNHANDLED_REFUSAL:
         return _usual_step(kind, anomaly, harm, layer, circumstances)
 
-    advice = _step_for_window(race, kind, anomaly, window, circumstances) or _usual_step(
-        kind, anomaly, harm, layer, circumstances
-    )
+    advice = _step_for_window(race, kind, anomaly, window, circumstances)
     on_locks = _advice_on_locks(window)
     if not on_locks and kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
         return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
@@ -78,7 +75,9 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     if stack and is_definition(stack[0]):  # the replay of a direct call loads the arguments there
         advice = in_terms_of(layer, _GIVEN, circumstances, function=name_of(stack[0]))
     elif on_locks:
-        return in_terms_of(layer, on_locks, replace(circumstances, is_loaded=True, has_transaction=True))
+        circumstances = replace(circumstances, is_loaded=True, has_transaction=True)
+        step = _step_for_new_row(race, window, circumstances) if on_locks == _LOCKS_NOTHING else ""
+        return in_terms_of(layer, on_locks, circumstances, step=step)
     # SQLAlchemy begins a transaction by itself, so only a commit can release the lock too early.
     commits_between = orm is OrmName.SQLALCHEMY and window.read.committed < window.act.index
     return advice + _COMMITS_BETWEEN if commits_between and window.act.statement else advice
@@ -94,23 +93,35 @@ def _usual_step(kind: Kind, anomaly: Anomaly, harm: Harm, layer: DataLayer, circ
 def _step_for_window(
     race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow, circumstances: Circumstances
 ) -> str:
-    """Return the one step that suits a stale read, or an empty string if the usual text has only one anyway."""
+    """Return the one step that suits a stale read. A lock comes before a relative update, since it always works."""
     layer = _LAYERS[race.baseline.recording.orm]
-    tables = window.read.effects.tables
-    table = race.harm.subject if race.harm.subject in tables else listed(sorted(tables))
     if kind is Kind.LOST_UPDATE:
-        has_provisos = bool(in_terms_of(layer, "{provisos}", circumstances))
-        text = _PLAIN_COUNTER if circumstances.allows_relative_update and not has_provisos else _STALE_ROW
-        return in_terms_of(layer, text, circumstances, table=table)
+        return in_terms_of(layer, _STALE_ROW, circumstances, table=_stale_table(race, window))
     if kind is not Kind.CHECK_THEN_ACT or anomaly is Anomaly.STALE_SUBQUERY:
-        return ""
-    if anomaly is not Anomaly.PREDICATE_WRITE_SKEW:
-        return in_terms_of(layer, _STALE_CHECK, circumstances, table=table)
+        return _usual_step(kind, anomaly, race.harm, layer, circumstances)
+    if anomaly is Anomaly.PREDICATE_WRITE_SKEW:
+        return _step_for_new_row(race, window, circumstances)
+    return in_terms_of(layer, _STALE_CHECK, circumstances, table=_stale_table(race, window))
+
+
+def _step_for_new_row(race: HarmfulRace, window: ReadWindow, circumstances: Circumstances) -> str:
+    """Return how to keep out a row that a check has not found: with a constraint, or else by a lock on its parent."""
+    layer = _LAYERS[race.baseline.recording.orm]
+    name = _stale_table(race, window)
     constraint = constraint_against(race, window)
-    if constraint is None or constraint.foldings:
-        return in_terms_of(layer, _MISSING_ROW, circumstances, table=table)
-    condition = f" where {constraint.condition}" if constraint.condition else ""
-    return in_terms_of(layer, _NOT_UNIQUE, table=table, columns=", ".join(constraint.columns), condition=condition)
+    if constraint and not constraint.foldings:
+        condition = f" where {constraint.condition}" if constraint.condition else ""
+        return in_terms_of(layer, _NOT_UNIQUE, key=f"{name} ({', '.join(constraint.columns)}){condition}")
+    table = window.alone.testbed.seed.catalog.tables.get(name)
+    has_no_parent = table is not None and not table.foreign_keys
+    if constraint or (has_no_parent and window.read.has_found_nothing):
+        return in_terms_of(layer, _NOT_UNIQUE, key=f"what the check looks for in {name}")
+    return in_terms_of(layer, _MISSING_ROW, circumstances, table=name)
+
+
+def _stale_table(race: HarmfulRace, window: ReadWindow) -> str:
+    tables = window.read.effects.tables
+    return race.harm.subject if race.harm.subject in tables else listed(sorted(tables))
 
 
 def advice_for_failure(failure: Failure, orm: OrmName) -> str:
@@ -143,7 +154,7 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] |
     return "store a time with the flag, and let it expire" if harm.is_stuck else advice
 
 
-def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstances:
+def _circumstances(window: ReadWindow, orm: OrmName) -> Circumstances:
     read = window.read
     alone = window.alone
     has_transaction = _is_in_transaction(read, alone) and read.committed >= window.act.index
@@ -156,7 +167,7 @@ def _circumstances(harm: Harm, window: ReadWindow, orm: OrmName) -> Circumstance
         Circumstances(has_transaction=True) if has_transaction else _with_new_transaction(alone, orm),
         has_outer_join=bool(_OUTER_JOIN.search(read.request.text)),
         is_loaded=any(each.effects.tables & read.effects.tables for each in earlier),
-        allows_relative_update=_is_plain_counter(harm, window),
+        allows_relative_update=False,
         has_several_rows=has_several_rows,
         new_lock_order=_new_lock_order(window),
     )
@@ -185,17 +196,6 @@ def _locks_nothing(lock: Statement, window: ReadWindow) -> bool:
         return False
     has_own_row = window.read.has_found_nothing and _inserts_after_read(window, before=lock.began)
     return lock.has_found_nothing or has_own_row
-
-
-def _is_plain_counter(harm: Harm, window: ReadWindow) -> bool:
-    """Return whether a number is wrong on which neither the query nor a later branch seems to depend.
-
-    A relative update would let two requests get past such a check. In doubt the answer is no, as a lock always works.
-    """
-    columns = {each.column for each in harm.extra + harm.missing if each.is_numeric and each.table == harm.subject}
-    request = window.read.request
-    in_condition = re.findall(r"\w+", request.text.partition("WHERE")[2])
-    return bool(columns) and columns.isdisjoint(in_condition) and not branches_between(request.stack, window.act.stack)
 
 
 def _new_lock_order(window: ReadWindow) -> tuple[str, ...]:
