@@ -221,8 +221,8 @@ def test_a_narrowed_run_finds_what_a_full_one_does(project, seed):
         apply_edit(shop.directory, sort, n)
         affected.add(f"POST /{n}/{'other' if name == 'test' else sort.views[-1]}")
 
-    narrowed = shop.run("--fencepost-pairs=1", "--fencepost-changed=HEAD")
-    full = shop.run("--fencepost-pairs=1")
+    narrowed = shop.run("--fencepost-pairs=2", "--fencepost-changed=HEAD")
+    full = shop.run("--fencepost-pairs=2")
     assert affected <= {endpoint for _, *endpoints in findings_of(full) for endpoint in endpoints}
     assert findings_of(narrowed) == findings_of(full)
     assert narrowed.report["changed"]["reasons_for_all"] == []
