@@ -13,8 +13,8 @@ pytestmark = pytest.mark.slow
 ATTEMPTS = {
     ("take", "lock"): "",
     ("take", "claim"): "",
-    ("take", "unchecked_claim"): "both requests are accepted",
-    ("take", "relative"): "both requests are accepted",
+    ("take", "unchecked_claim"): "one should get 409",
+    ("take", "relative"): "one should get 409",
     ("take", "nowait"): "OperationalError",
     ("take", "skip_locked"): "DoesNotExist",
     ("move", "lock"): "they deadlock",

@@ -2,6 +2,7 @@
 
 import importlib.util
 from importlib.machinery import SourceFileLoader
+from unittest import mock
 
 import pytest
 
@@ -9,8 +10,10 @@ from fencepost.program.call_sites import CallSite
 from fencepost.web.data.edits import edited_files
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.explanation.fixes.functions import Function
+from fencepost.web.recording.edits.definitions import definitions_in, parse
 from fencepost.web.recording.edits.impact import Impact
 from fencepost.web.recording.edits.marks import MarkingLoader
+from fencepost.web.recording.edits.modules import Modules
 from fencepost.web.replay.edits import apply_edits
 
 pytestmark = pytest.mark.unit
@@ -54,11 +57,12 @@ def test_old_and_new_functions_are_edited_and_keep_their_lines(path):
 
 
 def test_functions_that_fencepost_changed_has_marked_are_edited_too(path):
-    impact = Impact(code={"views.py": {"make"}})
-    calls = []
-    loader = MarkingLoader(SourceFileLoader("views", str(path)), "views.py", impact, calls.append)
+    definitions = definitions_in("views.py", parse(path.read_bytes()), Modules([]))
+    impact = Impact(code={each: "an edit" for each in definitions if each.name == "make"})
+    observer = mock.Mock()
+    loader = MarkingLoader(SourceFileLoader("views", str(path)), "views.py", impact, observer)
     module = load(path, loader)
-    assert calls == ["views.py::make"]
+    assert [call.args[0].place for call in observer.note_mark.call_args_list] == ["views.py::make"]
     apply_edits([rounding(path)])
     assert module.view() == load(path, loader).view() == ("é", 2, 4)
 
