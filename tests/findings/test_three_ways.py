@@ -1,4 +1,7 @@
-"""The same race gets the same cause and the same advice from the plugin, from ``race`` and from the gate."""
+"""The same race gets the same cause from the plugin, from ``race`` and from the gate.
+
+The last two also give the same advice. The plugin gives one of the steps in that advice.
+"""
 
 import json
 import shutil
@@ -21,6 +24,8 @@ CAUSES = {
     "register": ("check-then-act", "catch the IntegrityError"),
 }
 """The kind of each function's bug, and a part of the advice."""
+MEANS = ("with_for_update()", "catch the IntegrityError")
+"""What tells the steps apart."""
 
 
 def from_the_plugin(directory):
@@ -50,7 +55,10 @@ def test_the_three_ways_in_agree(tmp_path):
     by_race = from_race(directory)
     by_gate = {function: from_the_gate(directory, function) for function in CAUSES}
 
-    assert by_plugin == by_race == by_gate
+    assert by_race == by_gate
+    assert by_plugin.keys() == by_race.keys()
     for function, (kind, advice) in CAUSES.items():
-        assert by_race[function][0] == kind
+        assert by_plugin[function][0] == by_race[function][0] == kind
+        (means,) = [each for each in MEANS if each in by_plugin[function][1]]
+        assert means in by_race[function][1]
         assert advice in by_race[function][1]
