@@ -32,6 +32,8 @@ class Mark:
     """The edit that affects it."""
     is_for_requests: bool
     """Whether it matters only if a request passes it. Otherwise its code may also leave a callback behind."""
+    may_run_on_import: bool = False
+    """Whether its function only returns. On import, the result goes to a definition that the analysis has followed."""
 
 
 class Observer(Protocol):
@@ -53,7 +55,7 @@ class MarkingLoader(SourceFileLoader):
             edit = impact.code[definition]
             uses_only_data = definition not in impact.callers
             for place, node in definition.functions():
-                self._marks[_position_of(node)] = Mark(place, edit, uses_only_data or only_returns(node))
+                self._marks[_position_of(node)] = Mark(place, edit, uses_only_data, only_returns(node))
             if definition.kind is Kind.ROUTE:
                 self._marks[_position_of(definition.node)] = Mark(str(definition), edit, uses_only_data)
 
@@ -84,11 +86,11 @@ class _Reporter:
 
     observer: Observer
 
-    def enter(self, mark: tuple[str, str, bool]) -> None:
+    def enter(self, mark: tuple[str, str, bool, bool]) -> None:
         """Report the call of a function."""
         self.observer.note_mark(Mark(*mark))
 
-    def route(self, mark: tuple[str, str, bool], route: Any) -> Any:
+    def route(self, mark: tuple[str, str, bool, bool], route: Any) -> Any:
         """Return a route of Django, which now reports each path that matches."""
         resolve = getattr(route, "resolve", None)
         if resolve is None:  # it only has the name of a route, so it counts as code that has run on import

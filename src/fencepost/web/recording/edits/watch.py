@@ -103,9 +103,12 @@ class Watch:
             self._marks.get(trace, {})[mark] = None
         if mark.is_for_requests:
             return
+        is_starting = not self._have_tests_begun or _is_importing()
+        if is_starting and mark.may_run_on_import:
+            return
         if all(trace.discovered for trace in running):
             self._left_behind[mark] = None
-        if not self._reason_for_all and (not self._have_tests_begun or _is_importing()):
+        if is_starting and not self._reason_for_all:
             link = "" if mark.place == mark.edit else f"can be reached from {mark.place}, which "
             self._reason_for_all = f"{mark.edit} has changed, and {link}is called on start-up by {_line_of_module()}"
 
