@@ -284,6 +284,11 @@ def test_a_second_bug_is_no_refactoring(findings, changes):
     ] == [1]
 
 
+def test_the_entry_of_a_deleted_url_does_not_accept_the_bug_of_a_new_one():
+    new = race("sell")
+    assert [cause.worst for cause in report_of(results_of(new), accepting(race("rent"))).failing] == [new]
+
+
 def test_an_accepted_obstacle_follows_a_renamed_function():
     def results(name):
         endpoint = replace(blocked(UnsupportedStack("uses several databases")), test_to_accept=TEST)

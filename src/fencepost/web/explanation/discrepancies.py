@@ -78,7 +78,8 @@ def _in_responses(race: HarmfulRace, reference: RequestRun) -> Discrepancy | Non
     kind = race.baseline.recording.kind
     wrong = [each for each in zip(sorted(run.outlines), sorted(reference.outlines), strict=True) if each[0] != each[1]]
     if kind is UnitKind.REQUEST and wrong:
-        actual, expected = " and ".join(run.outlines), " and ".join(reference.outlines)
+        actual = " and ".join(run.outlines)
+        expected = " and ".join(reference.outlines)
         difference = Difference("the responses are", actual, f"{WITHOUT_RACE} gives", (expected,))
         statuses = [each for each in reference.outlines if each.startswith("4")]  # a page or a redirect says too little
         refusal = f"get {statuses[0]}" if statuses else "be refused"

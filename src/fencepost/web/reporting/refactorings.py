@@ -38,9 +38,12 @@ def followed_keys(
 def is_renamed(sighting: Sighting, endpoint: str, test: str, reach: Reach) -> bool:
     """Return whether an endpoint of a sighting is gone, and a test shows that this endpoint has taken its place.
 
-    A task, or a function that a test calls, is named after its code. A test may be renamed along with it.
+    A task, or a function that a test calls, is named after its code. A test may be renamed along with it. A request is
+    named after its URL, which a refactoring keeps, so a new URL is a new endpoint.
     """
-    kind = endpoint.partition(" ")[0]
+    kind, _, name_or_url = endpoint.partition(" ")
+    if name_or_url.startswith("/"):
+        return False
     gone = [name for name in sighting.endpoints if name.startswith(f"{kind} ") and not reach.has_seen(name)]
     in_same_file = [each for each in sighting.tests if each.partition("::")[0] == test.partition("::")[0]]
     return bool(gone) and (test in sighting.tests or any(map(reach.scope.is_gone, in_same_file)))

@@ -44,6 +44,7 @@ _SUBSCRIPTIONS = frozenset({"connect", "listen", "listens_for", "receiver"})
 _MODEL_HOOKS = frozenset({"aclean", "adelete", "asave", "clean", "delete", "get_absolute_url", "save"})
 """The methods that Django calls on a model, and that need not call ``super``."""
 _SETTINGS_LOADERS = ("config_from_object", "from_object", "from_pyfile")
+"""The methods with which Flask and Celery read their settings from a module that a string names."""
 _REVERSE_NAME_KEYWORDS = ("back_populates", "backref", "related_name")
 _TABLE_NAME_ATTRIBUTES = ("__tablename__", "db_table")
 

@@ -167,7 +167,9 @@ class _Analysis:
             for model in self._references.of_kind(Kind.MODEL)
             if conventions.is_named_in_migration(model, self._references.members_of(model), words)
         ]
-        if not models and any(name.startswith(("Run", "execute")) for each in definitions for name in each.names):
+        # `RunPython`, `RunSQL` and `op.execute` may change any table. Other operations name theirs in a string.
+        runs_code = any(name.startswith(("Run", "execute")) for each in definitions for name in each.names)
+        if runs_code and not models:
             self._affect_all(f"{migration.location} has changed, and is a migration that names no model")
         return [_Step(model, migration, migration) for model in models]
 
@@ -232,7 +234,8 @@ class _Analysis:
         users = self._references.users_of(definition)
         if step.used and conventions.routes_to(definition, step.used):
             return []  # the view has its own marks
-        is_unread = all(user.name == definition.name for user in users) and "getLogger" not in definition.names
+        is_logger = "getLogger" in definition.names  # many modules have one that they never use
+        is_unread = all(user.name == definition.name for user in users) and not is_logger
         if module_of(definition.file) in self._settings_modules:
             self._escape(step, "is a setting")
         elif definition.kind is Kind.VARIABLE and is_unread and not step.is_former:
