@@ -67,7 +67,7 @@ def _for_lock(techniques: Iterable[Technique]) -> list[Technique]:
 
 
 def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:
-    """Return all checks, in the order that finds a bug soonest.
+    """Return all checks, in the order in which the reports list them, and in which those of one priority start.
 
     Checks that need no exploration of the model come first. After that, the techniques alternate, one part at a time,
     because each technique finds different bugs.
@@ -76,5 +76,6 @@ def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Che
     for technique in techniques:
         profile = technique.profile
         for turn, part in enumerate(technique.parts(target)):
-            ranks[Check(technique.name, part)] = (profile.needs_exploration, turn, not profile.runs_first)
+            check = Check(technique.name, part, priority=profile.priority_of(part))
+            ranks[check] = (profile.needs_exploration, turn, not profile.runs_first)
     return sorted(ranks, key=ranks.__getitem__)

@@ -7,7 +7,7 @@
 import random
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
-from enum import Enum, StrEnum, auto
+from enum import Enum, IntEnum, StrEnum, auto
 from typing import Any, Self
 
 from fencepost.base.errors import ConfigError
@@ -22,7 +22,7 @@ STALL_TIMEOUT_S = 60.0
 SEED_LIMIT = 10**6  # a seed should be short enough to type
 
 SHORT = "short"
-"""The part of a technique that tries the shortest scenarios of all operations. It runs first, to fail fast."""
+"""The part of a technique that tries the shortest scenarios of all operations. It runs early, to fail fast."""
 
 JsonObject = dict[str, Any]
 
@@ -33,6 +33,16 @@ Variants = tuple[str, ...]
 def random_seed() -> int:
     """Return a seed for a run that was not given one."""
     return random.randrange(SEED_LIMIT)
+
+
+class Priority(IntEnum):
+    """A guess at how much a check finds for its time. It decides when the check starts, and nothing else."""
+
+    LIKELY = auto()
+    """Cheap, and aimed at a common bug."""
+    CHEAP = auto()
+    """Limited to a few scenarios."""
+    ORDINARY = auto()
 
 
 @dataclass(frozen=True)
@@ -52,6 +62,7 @@ class Check:
     """A call that takes longer is reported as a hang."""
     limit_s: float = STALL_TIMEOUT_S
     """The check is killed if it makes no progress for this long."""
+    priority: Priority = field(default=Priority.ORDINARY, compare=False)
 
     @property
     def name(self) -> str:
@@ -63,7 +74,7 @@ class Check:
 
     @classmethod
     def from_json(cls, data: JsonObject) -> Self:
-        return cls(**data | {"variants": tuple(data["variants"])})
+        return cls(**data | {"variants": tuple(data["variants"]), "priority": Priority(data["priority"])})
 
 
 class Status(Enum):

@@ -1,5 +1,6 @@
 """The order in which the checks of several files run."""
 
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -7,12 +8,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fencepost.gate.plugin.scheduler import CheckScheduler
-from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, gate, written
+from fencepost.gate.results import Check, Priority
+from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, gate, result_file, written
 
 
-def items(names, execute=lambda: None):
+def items(names, execute=lambda: None, priority=Priority.ORDINARY):
     """Return an item for each name. The letter of a name is its file."""
-    return [SimpleNamespace(path=name[0], nodeid=name, execute=execute) for name in names.split()]
+    check = Check("kill", "put", priority=priority)
+    return [SimpleNamespace(path=name[0], nodeid=name, check=check, execute=execute) for name in names.split()]
 
 
 def execute(scheduler, count):
@@ -30,6 +33,11 @@ def test_a_busy_file_gets_another_check_only_if_no_other_file_has_any():
     scheduler = CheckScheduler([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
     scheduler.execute_next()
     assert during_a1 == ["b1", "b2", "b3", "a2"]
+
+
+def test_the_priority_orders_the_checks_of_a_file_after_the_previous_failures():
+    checks = [*items("a1 a2"), *items("a3 a4", priority=Priority.CHEAP), *items("a5", priority=Priority.LIKELY)]
+    assert execute(CheckScheduler(checks, previous_failures=["a2"]), 5) == ["a2", "a5", "a3", "a4", "a1"]
 
 
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.booleans())))
@@ -53,3 +61,12 @@ def test_a_bug_in_the_last_file_does_not_wait_for_the_first_file(tmp_path):
     for row in written(tmp_path)["techniques"]:
         checks[row["file"]] += row["checks"]
     assert checks["a_right.py"] == checks["b_wrong.py"]
+
+
+@pytest.mark.integration
+def test_cheap_checks_run_before_long_ones_and_the_report_keeps_its_order(tmp_path):
+    gate(tmp_path, INBOX, "--effort=0.1", "-k", "power_cut or [open] or interrupt[short] or interleave[short]")
+    finished = re.findall(r'<testcase [^>]*\bname="(.*?)"', result_file(tmp_path, "junit.xml"))
+    assert finished == ["interleave[short]", "kill[open]", "interrupt[short]", "syscalls[open]", "power_cut[1]"]
+    rows = [row["technique"] for row in written(tmp_path)["techniques"]]
+    assert rows == ["interleave", "interrupt", "power_cut", "kill", "syscalls"]

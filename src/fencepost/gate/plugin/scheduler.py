@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Generic, Protocol, TypeVar
 
+from fencepost.gate.results import Check
+
 
 class Schedulable(Protocol):
     """What the scheduler needs of a ``CheckItem``."""
@@ -14,6 +16,8 @@ class Schedulable(Protocol):
     def path(self) -> Path: ...
     @property
     def nodeid(self) -> str: ...
+    @property
+    def check(self) -> Check: ...
     def execute(self) -> None: ...
 
 
@@ -26,12 +30,16 @@ class CheckScheduler(Generic[ItemT]):
     The checks that failed in the previous run come first. After that, the files take turns, so that a bug in the last
     file does not wait for the first. A file with no running check goes before the others, because running two checks
     of one file at the same time takes a second runner, which has to load the file again.
+
+    Within a file, the checks start by priority: on a slow library, one long check takes minutes. The order cannot
+    change what a check tries, since each has a process, a budget and a random generator of its own.
     """
 
     def __init__(self, items: Collection[ItemT], previous_failures: Iterable[str]) -> None:
         self._previous_failures = set(previous_failures)
         suspect_files = {item.path for item in items if item.nodeid in self._previous_failures}
-        self._waiting = sorted(items, key=lambda item: item.path not in suspect_files)  # this order breaks ties
+        # This order breaks the ties of ``_rank``.
+        self._waiting = sorted(items, key=lambda item: (item.path not in suspect_files, item.check.priority))
         self._running: Counter[Path] = Counter()
         self._started: Counter[Path] = Counter()
         self._lock = threading.Lock()

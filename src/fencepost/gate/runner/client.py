@@ -51,7 +51,7 @@ class Runner:
     Creating a runner blocks until the file is loaded, and raises ``ConfigError`` if it cannot be checked.
 
     Attributes:
-        checks: The checks of a full run, in the order in which to run them.
+        checks: The checks of a full run, in the order in which to run those of one priority.
         extra_checks: The checks that run only if the user names them.
         techniques: Information about the techniques of these checks, by name.
 

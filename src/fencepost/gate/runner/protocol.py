@@ -35,7 +35,7 @@ class Ready:
     """The file is loaded, and these are its checks."""
 
     checks: list[Check]
-    """The checks of a full run, in the order in which to run them."""
+    """The checks of a full run, in the order in which to run those of one priority."""
     extra_checks: list[Check]
     """Checks that run only if the user names them."""
     techniques: dict[str, TechniqueInfo]

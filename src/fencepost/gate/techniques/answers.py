@@ -7,12 +7,14 @@ from pathlib import Path
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.report.answers import answer_table, distinct_answers, earlier_answer_tables
+from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.violations.problems import BaselineChanged
 from fencepost.gate.violations.violation import Clause, Force, Listing, Violation
 
+PART = "all"
 SAVED_SUFFIX = ".answers.txt"
 UNCHANGED = Clause(
     name="answers",
@@ -30,10 +32,10 @@ _ID_OR_TIME = re.compile(r"(?=[\w.:-]*\d)[\w.:-]{6,}")
 class Answers(Technique):
     name = "answers"
     summary = "Lists what each operation returns without faults, and compares that with the saved baseline."
-    profile = Profile(injects_faults=False)
+    profile = Profile(injects_faults=False, priorities={PART: Priority.CHEAP})
 
     def parts(self, target: Target) -> Sequence[str]:
-        return ["all"] if target.is_inferred else []  # a written model already states the results
+        return [PART] if target.is_inferred else []  # a written model already states the results
 
     def run(self, context: CheckContext) -> None:
         answers = distinct_answers(context.exploration)

@@ -1,10 +1,11 @@
 """The interface of a technique. ``docs/architecture.md`` shows how to add one."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.results import SHORT, Priority
 from fencepost.gate.target.target import Target
 from fencepost.model.explore import Scenario
 
@@ -34,6 +35,16 @@ class Profile:
     """Each finding is a warning, even a hang, and is reported as it is."""
     slow_imports: tuple[str, ...] = ()
     """Modules that the runner imports once, so that the checks do not each have to import them."""
+    priorities: Mapping[str, Priority] = field(default_factory=dict)
+    """The exceptions to the rule in ``priority_of``, by part."""
+
+    def priority_of(self, part: str) -> Priority:
+        """Return the priority of a part. As a rule, the less of the exploration it needs, the sooner it starts."""
+        if part in self.priorities:
+            return self.priorities[part]
+        if not self.needs_exploration:
+            return Priority.LIKELY
+        return Priority.CHEAP if part == SHORT else Priority.ORDINARY
 
 
 class Technique(Protocol):

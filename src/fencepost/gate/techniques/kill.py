@@ -24,9 +24,11 @@ from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.reproducer.faults import Killed
+from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.atomicity import (
+    FIRST_OPEN,
     CrashChecker,
     parts_with_first_open,
     scenarios_with_first_open,
@@ -67,7 +69,8 @@ class Pause:
 class Kill(ScenarioTechnique):
     name = "kill"
     summary = "Kills the process at each failpoint of a call, and checks that the call is atomic."
-    profile = Profile(runs_in_chaos=True)
+    # The first open is a single scenario, and many libraries create their tables outside of a transaction.
+    profile = Profile(runs_in_chaos=True, priorities={FIRST_OPEN: Priority.LIKELY})
 
     def parts(self, target: Target) -> Sequence[str]:
         return parts_with_first_open(target)

@@ -7,6 +7,7 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.shrink import shrink_calls, shrink_scenario
 from fencepost.gate.engine.trial import Trial
+from fencepost.gate.results import Priority
 from fencepost.gate.stats import STEPS, TOTAL, Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
@@ -14,6 +15,7 @@ from fencepost.gate.violations.violation import Violation
 from fencepost.model.explore import Scenario, StateSpace
 
 PART_COUNT = 12
+PARTS = [f"{number}-of-{PART_COUNT}" for number in range(1, PART_COUNT + 1)]
 MAX_TRANSITIONS = 16_000  # in all parts together
 
 DETOURS = Stat("also by another way", plural="repeated via a longer path")
@@ -26,12 +28,14 @@ class Replay(Technique):
 
     name = "replay"
     summary = "Runs the transitions of the model against the real code, and raises an error in each fault hook."
-    profile = Profile(injects_faults=False, checks_the_model=True, runs_first=True)
+    profile = Profile(
+        injects_faults=False, checks_the_model=True, runs_first=True, priorities={PARTS[0]: Priority.LIKELY}
+    )
 
     def parts(self, target: Target) -> Sequence[str]:
         if target.is_inferred:  # ``repeat_baseline`` does this job before any check runs
             return []
-        return [f"{number}-of-{PART_COUNT}" for number in range(1, PART_COUNT + 1)]
+        return PARTS
 
     def run(self, context: CheckContext) -> None:
         number, part_count = map(int, context.part.split("-of-"))

@@ -18,7 +18,7 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.fork import Fork
-from fencepost.gate.results import SHORT
+from fencepost.gate.results import SHORT, Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.atomicity import (
@@ -60,7 +60,7 @@ FAILED_SYSCALLS = Stat("system calls cut", plural="system call faults", singular
 class Syscalls(ScenarioTechnique):
     name = "syscalls"
     summary = "Fails the file system calls of a call one at a time, or kills the process there."
-    profile = Profile(runs_in_chaos=True)
+    profile = Profile(runs_in_chaos=True, priorities={FIRST_OPEN: Priority.CHEAP})
 
     def parts(self, target: Target) -> Sequence[str]:
         return parts_with_first_open(target)

@@ -27,7 +27,7 @@ from itertools import chain, islice
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.round_robin import round_robin
-from fencepost.gate.results import SHORT
+from fencepost.gate.results import SHORT, Priority
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.interleave.explorer import Explorer, Limits
@@ -61,7 +61,7 @@ REDUCED_IN_DEPTH = 30
 class Interleave(ScenarioTechnique):
     name = "interleave"
     summary = "Runs two or three calls concurrently, in every order of their storage accesses that can matter."
-    profile = Profile(races_in_threads=True)
+    profile = Profile(races_in_threads=True, priorities={SHORT: Priority.LIKELY})
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
