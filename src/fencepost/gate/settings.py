@@ -16,7 +16,7 @@ def database_from_environment() -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class RunSettings:
-    """The settings that all checks of one file share. The URLs may hold passwords, so ``repr`` leaves them out."""
+    """The settings that all checks of one runner share. The URLs may hold passwords, so ``repr`` leaves them out."""
 
     exercise: str | None = None
     """The exercise that the file solves (``--worker`` or ``--client``); None for a check file."""
@@ -32,6 +32,8 @@ class RunSettings:
     """The accepted findings of the file, past which a check goes on if it can."""
     project: str = "."
     """The directory to which their places are relative."""
+    is_known_to_repeat: bool = False
+    """Whether another runner of this run has already seen the file repeat its results."""
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)

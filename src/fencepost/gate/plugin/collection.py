@@ -50,7 +50,7 @@ class TargetFile(pytest.File):
     def load(self) -> None:
         """Start the first runner, which knows the checks of the file. Call this before ``collect``."""
         try:
-            runner = self._start_runner()
+            runner = self._start_runner(is_first=True)
         except ConfigError as error:
             self._load_error = error
         else:
@@ -108,11 +108,12 @@ class TargetFile(pytest.File):
         try:
             return self._idle_runners.pop()  # atomic, unlike a test for emptiness followed by a pop
         except IndexError:
-            return self._start_runner()
+            return self._start_runner(is_first=False)
 
-    def _start_runner(self) -> Runner:
+    def _start_runner(self, *, is_first: bool) -> Runner:
         settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
-        runner = Runner(self.path, replace(settings, exercise=self._exercise), self._context)
+        settings = replace(settings, exercise=self._exercise, is_known_to_repeat=not is_first)
+        runner = Runner(self.path, settings, self._context)
         self.config.add_cleanup(runner.close)
         return runner
 

@@ -106,15 +106,24 @@ class CallSuite(Suite):
         if isinstance(self._target.model, InferredModel):
             self._target.model.require_useful_calls()
             self._target.model.choose_probes()
-            report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
-            repeated = report.result
-            if repeated.status is Status.FAILED:
-                repeated = replace(repeated, reproducer=self._confirmer.text_of(report))
-                raise endings.not_repeatable(repeated, self._target)
-            if repeated.status is Status.ERROR:
-                raise ConfigError(repeated.message, repeated.reproducer)
+            if not self._settings.is_known_to_repeat:
+                self._require_repeatable_results()
             for warning in unobserved_data_warnings(self._target, self._target.model):
                 post(Topic.UNCHECKED, warning)
+
+    def _require_repeatable_results(self) -> None:
+        """Raise ``ConfigError`` unless the calls give the results of the baseline again.
+
+        This can be most of the loading, but no check may go ahead: it would blame its fault for any difference. The
+        calls are made in a fork, so a runner that leaves them out has the same model.
+        """
+        report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
+        repeated = report.result
+        if repeated.status is Status.FAILED:
+            repeated = replace(repeated, reproducer=self._confirmer.text_of(report))
+            raise endings.not_repeatable(repeated, self._target)
+        if repeated.status is Status.ERROR:
+            raise ConfigError(repeated.message, repeated.reproducer)
 
     def _find_module_state(self) -> None:
         """Do this before the baseline starts. If it fails, the next steps will say why."""
