@@ -25,7 +25,8 @@ CODE_BLOCK = re.compile(
 TRAILING_FILE_NAME = re.compile(r"`([\w./]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(
-    r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: (examined|trying) ).*\n", re.MULTILINE
+    r"^(\d+ of \d+ checks, |loading the check files|this is a long run: |so far: |fencepost: (examined|trying) ).*\n",
+    re.MULTILINE,
 )
 BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")

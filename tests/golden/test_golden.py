@@ -34,7 +34,7 @@ ROOT = HERE.parents[1]
 RECORD = os.environ.get("FENCEPOST_RECORD_GOLDEN") == "1"
 RESULTS = "fencepost-results"
 FOREIGN_VARIABLES = ("FENCEPOST_", "GITHUB_", "PYTEST_", "FORCE_COLOR", "PY_COLORS")
-PROGRESS = re.compile(r"^(\d+ of \d+ checks, |loading the check files|so far: ).*\n", re.MULTILINE)
+PROGRESS = re.compile(r"^(\d+ of \d+ checks, |loading the check files|this is a long run: |so far: ).*\n", re.MULTILINE)
 NORMALIZED = {
     r" +\d+\.\d s\b": "  _ s",
     r"(127\.0\.0\.1|localhost):\d+": r"\1:PORT",

@@ -31,6 +31,8 @@ class Progress:
     """What has been found so far, such as "2 bugs, 1 warning"."""
     headlines: Mapping[Hashable, str] = field(default_factory=dict)
     """A line on each of those bugs, by its cause. The full report has to wait, since later checks add to it."""
+    hint: str = ""
+    """Advice on the run. Only the first is printed."""
 
 
 class Display:
@@ -50,6 +52,7 @@ class Display:
         self._is_bar_visible = False
         self._last_progress = time.monotonic()
         self._announced: set[Hashable] = set()
+        self._has_hinted = False
 
     @property
     def width(self) -> int | None:
@@ -67,6 +70,9 @@ class Display:
 
     def show_progress(self, progress: Progress) -> None:
         """Redraw the progress bar. Without a bar, print a line now and then."""
+        if progress.hint and not self._has_hinted:
+            self._has_hinted = True
+            self.write(progress.hint)
         line = Text(progress.text)
         if progress.found:
             line.append("; ")

@@ -12,7 +12,7 @@ from fencepost.gate.report.progress import gate_progress
 from fencepost.gate.report.table import tabulate
 from fencepost.gate.report.terminal import report, table_lines
 from fencepost.gate.results import Result, Status
-from tests.gate.report.samples import found, outcome_of, run_of
+from tests.gate.report.samples import ended, found, outcome_of, run_of
 
 pytestmark = pytest.mark.unit
 
@@ -101,7 +101,7 @@ def test_a_pipe_gets_a_line_of_progress_only_after_an_interval(monkeypatch):
 
 
 def test_the_progress_counts_bugs_rather_than_failed_checks():
-    progress = gate_progress([found(), found(name="threads[1]")], remaining=2, elapsed_s=1)
+    progress = gate_progress([found(), found(name="threads[1]")], remaining=2, elapsed_s=1, loading_s=0, jobs=1)
     assert (progress.text, progress.fraction, progress.found) == ("2 of 4 checks, after 1 s", 0.5, "1 bug")
 
 
@@ -112,10 +112,37 @@ def test_a_bug_is_announced_once_while_the_run_goes_on(stream_type, monkeypatch)
     shown = Display(stream)
     outcomes = [found(), found(name="threads[1]")]
     for count in (1, 2):
-        shown.show_progress(gate_progress(outcomes[:count], remaining=1, elapsed_s=1))
+        shown.show_progress(gate_progress(outcomes[:count], remaining=1, elapsed_s=1, loading_s=0, jobs=1))
     (announcement,) = re.findall("so far: .*", COLOR.sub("", stream.getvalue()))
     assert outcomes[0].result.finding.diagnostic.message in announcement
     assert "Ctrl-C" in announcement
+
+
+@pytest.mark.parametrize(
+    ("finished", "remaining", "elapsed_s", "text"),
+    [
+        (4, 20, 280, "4 of 24 checks, after 280 s, probably over 10 min left"),
+        (0, 24, 160, "0 of 24 checks, after 160 s, probably over 12 min left"),
+        (2, 1, 640, "2 of 3 checks, after 640 s, probably over 3 min left"),
+        (0, 24, 129, "0 of 24 checks, after 129 s"),
+        (20, 4, 280, "20 of 24 checks, after 280 s"),
+        (24, 0, 280, "24 of 24 checks, after 280 s"),
+    ],
+    ids=["midway", "none has finished", "the last one", "too early", "under a minute", "done"],
+)
+def test_the_time_left_follows_the_pace_since_the_loading(finished, remaining, elapsed_s, text):
+    assert gate_progress([ended()] * finished, remaining, elapsed_s, loading_s=100, jobs=2).text == text
+
+
+@pytest.mark.parametrize("stream_type", [Terminal, io.StringIO])
+def test_a_lower_effort_is_suggested_once_if_five_minutes_are_left(stream_type):
+    stream = stream_type()
+    shown = Display(stream)
+    counts = []
+    for elapsed_s in (59, 60, 600):
+        shown.show_progress(gate_progress([], remaining=5, elapsed_s=elapsed_s, loading_s=0, jobs=1))
+        counts.append(stream.getvalue().count("--effort"))
+    assert counts == [0, 1, 1]
 
 
 def test_the_table_wraps_its_descriptions_in_a_terminal():

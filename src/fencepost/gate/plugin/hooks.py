@@ -60,6 +60,7 @@ class GatePlugin:
         self._update = ""  # what --accept has done
         self._is_verbose = False
         self._started = time.monotonic()
+        self._loading_s = 0.0
 
     def pytest_load_initial_conftests(self, parser: pytest.Parser, args: list[str]) -> None:
         """Handle the arguments that Fencepost's own parser left over. This is the first hook that sees them."""
@@ -81,6 +82,7 @@ class GatePlugin:
         self._files = target_files(session, self._selections, self._settings, self._runner_context)
         loaders = [file.load for file in self._files]
         list(self._run_in_pool(loaders, lambda: loading_progress(self._elapsed_s())))
+        self._loading_s = self._elapsed_s()
 
         unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
         items = [item for item in unique_items.values() if item.check.technique != UNJUDGED]
@@ -194,7 +196,9 @@ class GatePlugin:
         return time.monotonic() - self._started
 
     def _progress(self) -> Progress:
-        return gate_progress(self._outcomes, len(self._pending), self._elapsed_s())
+        return gate_progress(
+            self._outcomes, len(self._pending), self._elapsed_s(), loading_s=self._loading_s, jobs=self._settings.jobs
+        )
 
     def _record(self, item: CheckItem) -> None:
         item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)

@@ -1,6 +1,7 @@
 """Describes how far a run has come, and what it has found so far."""
 
 from collections.abc import Collection
+from dataclasses import replace
 
 from fencepost.base.text import counted, one_line
 from fencepost.findings.display import Progress
@@ -9,17 +10,41 @@ from fencepost.gate.report.grouping import count_groups, group_problems
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import Status
 
+SECONDS_PER_MINUTE = 60
+MIN_SAMPLE_S = 30  # before that, the pace is mostly that of starting the runners
+LONG_WAIT_MINUTES = 5
+HOW_TO_SHORTEN = (
+    "this is a long run: -k selects fewer checks, and a lower --effort shortens them, except those of a whole worker"
+)
+
 
 def loading_progress(elapsed_s: float) -> Progress:
     return Progress(f"loading the check files and running their calls without faults ({elapsed_s:.0f} s)")
 
 
-def gate_progress(outcomes: Collection[Outcome], remaining: int, elapsed_s: float) -> Progress:
-    """The time that is left is not shown: one check can take a hundred times as long as the one before it."""
+def gate_progress(
+    outcomes: Collection[Outcome], remaining: int, elapsed_s: float, *, loading_s: float, jobs: int
+) -> Progress:
+    """Return the progress of the checks, of which ``jobs`` run at a time. ``elapsed_s`` includes ``loading_s``."""
     total = len(outcomes) + remaining
-    return _with_findings(
-        f"{len(outcomes)} of {total} checks, after {elapsed_s:.0f} s", len(outcomes) / total, outcomes
-    )
+    text = f"{len(outcomes)} of {total} checks, after {elapsed_s:.0f} s"
+    minutes = _minutes_left(len(outcomes), remaining, elapsed_s - loading_s, jobs)
+    if minutes:
+        text += f", probably over {minutes} min left"
+    progress = _with_findings(text, len(outcomes) / total, outcomes)
+    return replace(progress, hint=HOW_TO_SHORTEN) if minutes >= LONG_WAIT_MINUTES else progress
+
+
+def _minutes_left(finished: int, remaining: int, checking_s: float, jobs: int) -> int:
+    """Return a low estimate of the time left, or 0 if it is too early for one.
+
+    No close estimate is possible, since one check can take a hundred times as long as the one before it. But the cheap
+    ones run first, so the pace is unlikely to rise. It includes the running checks, which may take minutes to finish.
+    """
+    if checking_s < MIN_SAMPLE_S:
+        return 0
+    started = finished + min(jobs, remaining)
+    return int(remaining * checking_s / started / SECONDS_PER_MINUTE)
 
 
 def chaos_progress(outcomes: Collection[Outcome], left_s: float, total_s: float) -> Progress:
