@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from types import FunctionType, ModuleType
 
+from fencepost.base import heap
 from fencepost.program import attributes
 
 # ruff: noqa: PLC0415 - Fencepost's modules must find the spies in place when they are imported
@@ -103,5 +104,6 @@ if __name__ == "__main__":
     spy_on(attributes.patched, "__enter__", lambda patch: note(patch._owner, patch._name))
     spy_on(attributes, "patch_permanently", lambda owner, name, _value: note(owner, name))
     spy_on(attributes, "patched_everywhere", note_functions)
+    spy_on(heap, "patch_all_modules", note_functions)
     import_libraries()
     show_all(scratch=sys.argv[1])

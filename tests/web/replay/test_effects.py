@@ -17,6 +17,7 @@ import requests
 import responses
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.heap import patch_all_modules
 from fencepost.web.data.options import parse_effects
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.effects.mocks import kind_of_effect
@@ -30,7 +31,7 @@ MAIL, TASK, CALL = EffectKind.MAIL, EffectKind.TASK, EffectKind.CALL
 
 def replayed(function, named=None):
     def run(link):
-        answer_own_name()  # smtplib asks for it
+        patch_all_modules(answer_own_name())  # smtplib asks for it
         report_effects(link, named or {})
         return function()
 

@@ -8,7 +8,7 @@ import posix
 import socket
 from collections.abc import Callable
 
-from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
+from fencepost.program.attributes import patch_permanently
 
 FULL_NAME = "localhost.localdomain"
 
@@ -24,18 +24,17 @@ _Port = str | bytes | int | None
 _HostEntry = tuple[str, list[str], list[str]]
 
 
-def answer_own_name() -> None:
-    """Install the answers for the rest of this process. A function that the test has mocked stays as it is."""
-    replacements: dict[object, object] = {
+def answer_own_name() -> dict[object, object]:
+    """Answer ``getfqdn`` from now on, and return the other answers for ``patch_all_modules``, which spares mocks."""
+    # A Message-ID needs this name. For another host, the original would ask a name server.
+    patch_permanently(socket, "getfqdn", lambda name="": name or FULL_NAME)
+    return {
         _socket.gethostbyname: _answering(_socket.gethostbyname, lambda: _IPV4),
         _socket.gethostbyname_ex: _answering(_socket.gethostbyname_ex, _host_entry),
         _socket.gethostbyaddr: _answering(_socket.gethostbyaddr, _host_entry),
         _socket.getaddrinfo: _getaddrinfo,
         _socket.getnameinfo: _getnameinfo,
     }
-    hold_until_exit(patched_everywhere(replacements))
-    # A Message-ID needs this name. For another host, the original would ask a name server.
-    patch_permanently(socket, "getfqdn", lambda name="": name or FULL_NAME)
 
 
 def _answering(original: Callable[[str], object], answer: Callable[[], object]) -> Callable[[str], object]:

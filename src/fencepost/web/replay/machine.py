@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import FunctionType
 
-from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.host import IS_LINUX
 
 LOADER_CACHE = Path("/etc/ld.so.cache")
@@ -31,17 +31,17 @@ _NODE = 0x01_00_00_00_00_01
 """The multicast bit says that this is no real hardware address, as in the one that ``getnode`` makes up."""
 
 
-def answer_without_programs() -> None:
-    """Install the answers for the rest of this process. A function that the test has mocked stays as it is."""
+def answer_without_programs() -> dict[object, object]:
+    """Answer ``processor`` from now on, and return the other answers for ``patch_all_modules``. A mock gets none."""
     replacements: dict[object, object] = {
         platform.architecture: _architecture,
         uuid.getnode: lambda: _NODE,  # the original may ask `ip` or `ifconfig`
     }
     if IS_LINUX:  # on macOS, the original only looks at files
         replacements[ctypes.util.find_library] = find_library
-    hold_until_exit(patched_everywhere({old: new for old, new in replacements.items() if _is_original(old)}))
     # The original asks `uname -p`, also for `platform()`. Like that on most Linux systems, this says "unknown".
     patch_permanently(platform.uname_result, "processor", "")
+    return {old: new for old, new in replacements.items() if _is_original(old)}
 
 
 def find_library(name: str) -> str | None:

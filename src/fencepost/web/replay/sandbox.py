@@ -9,8 +9,9 @@ import sqlite3
 import tempfile
 from typing import Any
 
+from fencepost.base.heap import patch_all_modules
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
+from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
@@ -33,12 +34,11 @@ class ReplaySandbox(Sandbox):
             paths=[scratch], allows_address=lambda each: each == address.socket_path, socket_paths=[address.host]
         )
         super().__init__(permit, link.block)
-        self._guard_new_sqlite_connections()
-        answer_own_name()
-        answer_without_programs()
+        # Each call reads the whole heap, so make only one.
+        patch_all_modules(self._guard_for_sqlite() | answer_own_name() | answer_without_programs())
 
-    def _guard_new_sqlite_connections(self) -> None:
-        """A database in memory is allowed, but it could attach a real one."""
+    def _guard_for_sqlite(self) -> dict[object, object]:
+        """Return the replacement of ``connect``. A database in memory is allowed, but it could attach a real one."""
         connect = _sqlite3.connect
 
         @functools.wraps(connect)
@@ -47,7 +47,7 @@ class ReplaySandbox(Sandbox):
             self.guard_attachments(connection)
             return connection
 
-        hold_until_exit(patched_everywhere({connect: guarded}))
+        return {connect: guarded}
 
     def _check_postgres(self, destination: Destination) -> None:
         address = self._address

@@ -14,8 +14,9 @@ from collections.abc import Callable, Iterator, Mapping
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from fencepost.base.heap import patch_all_modules
 from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import hold_until_exit, patch_permanently, patched_everywhere
+from fencepost.program.attributes import patch_permanently
 from fencepost.program.file_calls import LOCK_IS_HELD, lock_file_call
 from fencepost.program.file_objects import CompleteScan
 from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
@@ -77,7 +78,7 @@ class FilePatches:
         self._last_path: str | None = None
         self._polls: Counter[str] = Counter()
         replacements = self._replacements()
-        hold_until_exit(patched_everywhere(replacements))
+        patch_all_modules(replacements)
         for name in _MODULES_THAT_KEEP_FUNCTIONS:
             if name in sys.modules:
                 _replace_kept_functions(sys.modules[name], replacements)
