@@ -52,7 +52,7 @@ class Executor:
             if outcome.error is not None:
                 raise outcome.error
         try:
-            execution = self._scheduler.run(self._hosts, choose, only)
+            execution = self._execute(choose, only)
         except HiddenWait:
             self.restore_everything()
             raise
@@ -90,6 +90,9 @@ class Executor:
                 f"{listed(tables)} changed through statements that Fencepost did not see: every connection must be one "
                 "that it controls, and nothing may write after its actor has returned"
             )
+
+    def _execute(self, choose: Chooser, only: Collection[int] | None) -> Execution:
+        return self._scheduler.run(self._hosts, choose, only)
 
     def _checked(self, observation: Observation, changed: Contents) -> Observation:
         """Add what the user's code says about the rows that an execution has just left."""

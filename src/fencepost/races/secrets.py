@@ -3,8 +3,9 @@
 A secret is known by the name under which it is stored or assigned, or by its shape: a long word that looks random.
 """
 
+import functools
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import Self
@@ -34,7 +35,7 @@ _LONG_WORD = re.compile(rf"[\w+-]{{{MIN_TOKEN_LENGTH},}}", re.ASCII)
 _SEPARATOR = re.compile(r"[_+-]")
 _SYLLABLE = re.compile(r"[A-Z]?[a-z]+|[A-Z]+|\d+")
 
-Table = tuple[str, Sequence[str], Iterable[Sequence[object]]]
+Table = tuple[str, Sequence[str], Iterable[Sequence[Hashable]]]
 """The name, the columns and the rows."""
 
 
@@ -47,7 +48,7 @@ class Secrets:
         for name, columns, rows in tables:
             self._names.update([*name.split("."), *columns])
             for row in rows:
-                stored.update(_secret_values(name, dict(zip(columns, row, strict=True))))
+                stored.update(_secrets_in(name, tuple(columns), tuple(row)))
         self._stored = sorted(stored, key=len, reverse=True)  # one may be a part of another
 
     @classmethod
@@ -98,6 +99,11 @@ def looks_random(word: str) -> bool:
     syllables = _SYLLABLE.findall(word)
     has_short_syllables = len(word) < 5 * len(syllables)  # unlike OAuth2AuthenticationError
     return (odd_joints >= 3 and has_short_syllables) or sum(map(str.isdecimal, syllables)) >= 3
+
+
+@functools.lru_cache(maxsize=4096)  # most rows are the same for each finding
+def _secrets_in(table: str, columns: tuple[str, ...], row: tuple[Hashable, ...]) -> tuple[str, ...]:
+    return tuple(_secret_values(table, dict(zip(columns, row, strict=True))))
 
 
 def _secret_values(table: str, row: Mapping[str, object]) -> Iterator[str]:

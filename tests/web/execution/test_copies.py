@@ -433,6 +433,20 @@ def test_the_rows_of_a_seed_can_be_loaded_although_an_extension_has_a_table(serv
     assert copy.query("SELECT name, srid FROM park, spatial_ref_sys") == [("north", 4326)]
 
 
+def test_a_table_is_loaded_again_only_if_its_rows_differ(copy_of):
+    snapshot = sqlite_snapshot("CREATE TABLE bench (seats INTEGER); INSERT INTO bench VALUES (3)")
+    copy = copy_of(snapshot)
+    with copy.seeded(snapshot.tables) as first:
+        as_text = RowGraph(first.catalog.tables, first.contents).as_tables()
+    version = copy.query("SELECT xmin::text FROM bench")
+    with copy.seeded(as_text) as second:
+        assert second.catalog is first.catalog
+    assert copy.query("SELECT xmin::text FROM bench") == version
+    copy.load({})
+    copy.load(as_text)
+    assert copy.query("SELECT seats FROM bench") == [(3,)]
+
+
 def test_a_server_without_icu_is_named_as_the_reason_for_a_failed_migration(server, copy_of):
     def migrate(address):
         with engine_for(server, address.database).connect() as connection, pytest.raises(sa.exc.DBAPIError) as failure:

@@ -8,19 +8,20 @@ from fencepost.program.postgres_session import ProxySession
 from fencepost.storage.postgres.catalog import read_catalog
 from fencepost.storage.postgres.connection import Query
 from fencepost.storage.sql.analyzer import Analyzer
+from fencepost.storage.sql.catalog import Catalog
 from fencepost.storage.sql.effects import Effects
 
 _MAY_BE_DDL = re.compile(r"(^|;|\*/|\$|\bbegin|\bthen)\s*(create|alter|drop)\s", re.IGNORECASE | re.MULTILINE)
 
 
 class AnalyzerCache:
-    """The catalog is read when it is first needed, and again after each change."""
+    """The catalog is read when it is first needed unless it is given, and again after each change."""
 
-    def __init__(self, query: Query, generated_ids: Mapping[str, range] | None) -> None:
+    def __init__(self, query: Query, generated_ids: Mapping[str, range] | None, catalog: Catalog | None = None) -> None:
         self._query = query
         self._generated_ids = generated_ids
-        self._analyzer: Analyzer | None = None
-        self._is_outdated = True
+        self._analyzer = None if catalog is None else Analyzer(catalog, generated_ids)
+        self._is_outdated = False
         self._changers: set[ProxySession] = set()  # their changes are not committed, so the catalog does not show them
         self._lock = threading.Lock()
 

@@ -76,6 +76,8 @@ class PostgresBackend(ProxyObserver):
 
     With ``pool``, the server's side of a connection serves further ones, as long as each statement on it is known to
     leave nothing that a reset would miss.
+
+    With ``catalog``, the schema is not read before a statement has changed it.
     """
 
     def __init__(
@@ -86,12 +88,13 @@ class PostgresBackend(ProxyObserver):
         generated_ids: Mapping[str, range] | None = None,
         commits_rows_at_once: bool = False,
         pool: SessionPool | None = None,
+        catalog: Catalog | None = None,
     ) -> None:
         self._query = query
         self._pool = pool
         self._ends_transactions = ends_transactions
         self._commits_rows_at_once = commits_rows_at_once
-        self._analyzer_cache = AnalyzerCache(query, generated_ids)
+        self._analyzer_cache = AnalyzerCache(query, generated_ids, catalog)
         self._connections: dict[ProxySession, _Connection] = {}
         self._finished: weakref.WeakSet[Actor] = weakref.WeakSet()
         self._busy: set[ProxySession] = set()  # those for which the server works, apart from steps that are paused

@@ -4,6 +4,7 @@ import contextlib
 import importlib
 import importlib.util
 import os
+import re
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -25,6 +26,7 @@ INSUFFICIENT_PRIVILEGE = "42501"
 OBJECT_IN_USE = "55006"
 _LIBPQ_DRIVERS = ("psycopg2", "psycopg")
 _PG8000_TLS = {"disable": False, "allow": None, "prefer": None, "require": True}
+_NEEDS_ESCAPE = re.compile(r"[\\'\udc80-\udcff]")
 _ESCAPES = str.maketrans(
     {"\\": "\\\\", "'": "''"} | {chr(0xDC00 + byte): f"\\x{byte:x}" for byte in range(0x80, 0x100)}
 )
@@ -125,7 +127,8 @@ def literal(value: str | None) -> str:
     """
     if value is None:
         return "NULL"
-    return f"E'{value.translate(_ESCAPES)}'"
+    escaped = _NEEDS_ESCAPE.sub(lambda match: match[0].translate(_ESCAPES), value)  # by itself, `translate` is slow
+    return f"E'{escaped}'"
 
 
 def open_connection(url: ServerURL, libpq_options: Mapping[str, str], driver: str | None = None) -> Any:

@@ -18,7 +18,7 @@ from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client
 from fencepost.storage.postgres.other_sessions import other_sessions
 from fencepost.storage.postgres.saved_rows import LOCK_TIMEOUT_S, SETTINGS, SavedRows, restorable_rows
 from fencepost.storage.postgres.sequences import Sequences
-from fencepost.storage.sql.catalog import Table
+from fencepost.storage.sql.catalog import Catalog, Table
 
 # ruff: noqa: S608 - only numbers are inserted
 
@@ -65,7 +65,7 @@ def seeding(create: Callable[[], "PostgresSeed"]) -> Iterator["PostgresSeed"]:
 class PostgresSeed:
     """Implements ``Seed``. Creating it changes nothing, and fails if the state could not be restored.
 
-    For ``commits_rows_at_once`` and ``pool``, see ``PostgresBackend``.
+    For ``commits_rows_at_once``, ``pool`` and ``catalog``, see ``PostgresBackend``.
     """
 
     def __init__(
@@ -76,6 +76,7 @@ class PostgresSeed:
         *,
         commits_rows_at_once: bool = False,
         pool: SessionPool | None = None,
+        catalog: Catalog | None = None,
     ) -> None:
         self._proxy = proxy
         self._client = client
@@ -90,6 +91,7 @@ class PostgresSeed:
             generated_ids=self._sequences.generated_ids,
             commits_rows_at_once=commits_rows_at_once,
             pool=pool,
+            catalog=catalog,
         )
         self.catalog = self.backend.prepare()
         self._rows = save_rows(client, self.catalog.tables)
@@ -117,6 +119,17 @@ class PostgresSeed:
             self._end_leftovers()
             self._rows.restore(changed)
             self._sequences.rewind()
+
+    @property
+    def can_resume(self) -> bool:
+        """Whether ``drawn_ids`` tells where each sequence is."""
+        return self._sequences.are_all_moved
+
+    def resume(self, changed: Contents, drawn_ids: frozenset[int]) -> None:
+        """Make the database what an earlier execution has left. ``restore`` undoes that, as it did the first time."""
+        with self._between_executions():
+            self._rows.replace(changed)
+            self._sequences.advance(drawn_ids)
 
     def begin(self) -> None:
         self._sequences.rewind()
@@ -173,6 +186,8 @@ class PostgresSeed:
         for session in self.backend.sessions_of_actors():  # it was abandoned, and must not write after the restore
             self._terminate(session)
         sessions = {session.backend_pid: session for session in self._proxy.sessions}
+        if not sessions:
+            return
         for pid, is_active in self._client.query(_LOCK_HOLDERS):
             if pid not in sessions or pid in self._earlier_holders:
                 continue

@@ -1,7 +1,7 @@
 """A database that only Fencepost and its actors use, through a proxy that nobody else can reach.
 
 It serves many short races, so it keeps what they have in common: Fencepost's own connection, the server processes of
-the actors, and the knowledge of which rows can be restored. The catalog and the rows are still read for each seed.
+the actors, and the knowledge of which rows can be restored. The rows are still read for each seed.
 """
 
 from collections.abc import Collection, Mapping
@@ -15,7 +15,7 @@ from fencepost.storage.postgres.connection import Client, Connect, Query, litera
 from fencepost.storage.postgres.database import PostgresSeed, seeding
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
 from fencepost.storage.postgres.saved_rows import SETTINGS, SavedRows, restorable_rows
-from fencepost.storage.sql.catalog import Table
+from fencepost.storage.sql.catalog import Catalog, Table
 from fencepost.storage.sql.quoting import identifier
 
 # ruff: noqa: S608 - all names are quoted
@@ -38,16 +38,19 @@ class PrivateDatabase:
         self._restorable: set[int] = set()
         """The hashes of the tables, with their rows, that have been seen to come back as they were."""
 
-    def seed(self) -> AbstractContextManager[PostgresSeed]:
-        return seeding(self._new_seed)
+    def seed(self, catalog: Catalog | None = None) -> AbstractContextManager[PostgresSeed]:
+        """See ``Database.seed``. An owner who knows the current catalog may pass it."""
+        return seeding(lambda: self._new_seed(catalog))
 
     def disconnect(self) -> None:
         """End the idle sessions, so that the next ones get the current defaults. The database remains usable."""
         self._pool.clear()
         self._client.close()
 
-    def _new_seed(self) -> PostgresSeed:
-        return PostgresSeed(self._proxy, self._client, self._save_rows, commits_rows_at_once=True, pool=self._pool)
+    def _new_seed(self, catalog: Catalog | None) -> PostgresSeed:
+        return PostgresSeed(
+            self._proxy, self._client, self._save_rows, commits_rows_at_once=True, pool=self._pool, catalog=catalog
+        )
 
     def _save_rows(self, client: Client, tables: Mapping[str, Table]) -> SavedRows:
         rows = _PrivateRows(client, tables)
@@ -72,9 +75,9 @@ class _PrivateRows(SavedRows):
         found = super().read([key for key in keys if pages.get(self._names_by_key[key]) != 0])
         return {key: found.get(key, []) for key in keys}
 
-    def restore(self, keys: Collection[str]) -> None:
-        super().restore(keys)
-        self.forget_target_pages(keys)
+    def replace(self, contents: Contents) -> None:
+        super().replace(contents)
+        self.forget_target_pages(contents)
 
     def forget_target_pages(self, keys: Collection[str]) -> None:
         """Make each server process insert at the end of these tables, as a new one does.

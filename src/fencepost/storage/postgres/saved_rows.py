@@ -104,36 +104,43 @@ class SavedRows:
 
     def restore(self, keys: Collection[str]) -> None:
         """Put the saved rows back into these tables. This happens completely or not at all."""
-        if not keys:
+        self.replace(self._saved(keys))
+
+    def replace(self, contents: Contents) -> None:
+        """Like ``restore``, with any rows. The other tables must have their saved rows."""
+        if not contents:
             return
-        for key in keys:
-            self._dead_bytes[key] += _BYTES_PER_EXECUTION + sum(map(_size, self.contents[key]))
-        related = self._with_children(keys)
-        is_bloated = max(self._dead_bytes[key] for key in keys) > _MAX_DEAD_BYTES * (1 + len(related) - len(keys))
-        if not (is_bloated and self._try_to_truncate(related)):
-            self._client.query(self._replacement(keys))
+        for key, rows in contents.items():
+            self._dead_bytes[key] += _BYTES_PER_EXECUTION + sum(map(_size, rows))
+        children = self._with_children(contents) - contents.keys()
+        is_bloated = max(self._dead_bytes[key] for key in contents) > _MAX_DEAD_BYTES * (1 + len(children))
+        if not (is_bloated and self._try_to_truncate(contents | self._saved(children))):
+            self._client.query(self._replacement(contents))
 
     def rehearse(self, keys: Collection[str]) -> list[str]:
         """Restore these tables, but roll that back. Return those whose rows did not come back as they were."""
         if not keys:
             return []
-        self._client.query(f"BEGIN; {self._replacement(keys)}; SET CONSTRAINTS ALL IMMEDIATE")
+        self._client.query(f"BEGIN; {self._replacement(self._saved(keys))}; SET CONSTRAINTS ALL IMMEDIATE")
         found = self.read([key for key in keys if self.contents[key]])
         self._client.query("ROLLBACK")
         return [key for key, rows in found.items() if Counter(rows) != Counter(self.contents[key])]
 
-    def _replacement(self, keys: Collection[str]) -> str:
-        # Without the lock, the DELETE would miss the rows of a transaction that is still in progress.
-        statements = [self._preamble, f"LOCK TABLE {self._names(keys)} IN EXCLUSIVE MODE"]
-        statements += [f"DELETE FROM ONLY {_name(self._tables[key])}" for key in keys]
-        return "; ".join([*statements, *self._inserts(keys)])
+    def _saved(self, keys: Collection[str]) -> Contents:
+        return {key: self.contents[key] for key in keys}
 
-    def _try_to_truncate(self, keys: Collection[str]) -> bool:
+    def _replacement(self, contents: Contents) -> str:
+        # Without the lock, the DELETE would miss the rows of a transaction that is still in progress.
+        statements = [self._preamble, f"LOCK TABLE {self._names(contents)} IN EXCLUSIVE MODE"]
+        statements += [f"DELETE FROM ONLY {_name(self._tables[key])}" for key in contents]
+        return "; ".join([*statements, *self._inserts(contents)])
+
+    def _try_to_truncate(self, contents: Contents) -> bool:
         """Return False if that is impossible, for example because an idle transaction has read one of the tables."""
-        for key in keys:
+        for key in contents:
             self._dead_bytes[key] = 0
-        names = self._names(keys)
-        statements = [self._preamble, f"LOCK TABLE {names} NOWAIT", f"TRUNCATE {names}", *self._inserts(keys)]
+        names = self._names(contents)
+        statements = [self._preamble, f"LOCK TABLE {names} NOWAIT", f"TRUNCATE {names}", *self._inserts(contents)]
         try:
             self._client.query("; ".join(statements))
         except QueryFailed:
@@ -153,8 +160,8 @@ class SavedRows:
     def _names(self, keys: Collection[str]) -> str:
         return ", ".join(f"ONLY {_name(self._tables[key])}" for key in keys)
 
-    def _inserts(self, keys: Collection[str]) -> list[str]:
-        return [_insert(self._tables[key], self.contents[key]) for key in keys if self.contents[key]]
+    def _inserts(self, contents: Contents) -> list[str]:
+        return [_insert(self._tables[key], rows) for key, rows in contents.items() if rows]
 
 
 def restorable_rows(client: Client, tables: Mapping[str, Table]) -> SavedRows:

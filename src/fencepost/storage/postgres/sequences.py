@@ -1,6 +1,6 @@
 """Moves the sequences of a database to where their ids can be recognized, and back."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -75,6 +75,19 @@ class Sequences:
             if ids := self.generated_ids.get(name):
                 drawn.update(range(ids.start + 1, min(last_value + 1, ids.stop)))
         return frozenset(drawn)
+
+    @property
+    def are_all_moved(self) -> bool:
+        return len(self.generated_ids) == len(self._original)
+
+    def advance(self, drawn_ids: Collection[int]) -> None:
+        """Put the moved sequences where they were when they had drawn these ids."""
+        positions = {}
+        for sequence in self._moved:
+            own = self.generated_ids.get(f"{sequence.schema}.{sequence.name}", ())
+            if drawn := [each for each in drawn_ids if each in own]:
+                positions[sequence] = _Position(max(drawn), is_called=True)
+        self._set(positions)
 
     def rewind(self) -> None:
         """Put each sequence where an execution begins."""

@@ -88,6 +88,7 @@ def _calls_at(site: CallSite) -> tuple[tuple[ast.Call, frozenset[str]], ...]:
     return tuple(_calls_within(_parse(site.path), site.line, frozenset()))
 
 
+@functools.lru_cache(maxsize=16)
 def _parse(path: str) -> ast.Module:
     try:
         return ast.parse("".join(linecache.getlines(path)))

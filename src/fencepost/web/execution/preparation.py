@@ -2,11 +2,9 @@
 
 import contextlib
 from collections.abc import Collection, Iterator, Mapping
-from typing import cast
 
 from fencepost.base.text import listed
 from fencepost.storage.database import GENERATED_IDS, Row
-from fencepost.storage.postgres.backend import PostgresBackend
 from fencepost.storage.sql.catalog import Table
 from fencepost.web.data.obstacles import FailsAlone, Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.data.options import Declarations
@@ -21,17 +19,15 @@ from fencepost.web.replay.messages import EffectKind
 
 @contextlib.contextmanager
 def testbed_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declarations) -> Iterator[Testbed]:
-    copy.load(rows)
-    with copy.database.seed() as seed:
+    with copy.seeded(rows) as seed:
         yield Testbed(seed, rows, declarations)
 
 
 @contextlib.contextmanager
 def resuming(copy: Copy, testbed: Testbed) -> Iterator[None]:
     """Go on with a testbed whose context has ended, although the copy has had other rows since."""
-    copy.load(testbed.rows)
-    with copy.database.seed() as seed:
-        seed.backend.learn_from(cast("PostgresBackend", testbed.seed.backend))
+    with copy.seeded(testbed.rows) as seed:
+        seed.backend.learn_from(testbed.seed.backend)
         testbed.seed = seed
         yield
 

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, cast
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Client, QueryFailed, literal
+from fencepost.storage.postgres.database import PostgresSeed
 from fencepost.storage.postgres.private_database import PrivateDatabase, page_counts
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS, insert_statement
 from fencepost.storage.postgres.saved_rows import SETTINGS
@@ -208,6 +209,9 @@ class Copy:
         self._optional_checks: dict[str, list[tuple[str, str]]] = {}
         """The tables and the triggers that check references to a table."""
         self._loaded: dict[str, TableRows] = {}
+        self._as_text: dict[str, TableRows] = {}
+        """The same rows as a seed has read them. The rows of a contention or a pair are mostly those."""
+        self._last_seed: PostgresSeed | None = None
         self._compact_pages: dict[str, int] = {}
         """The sizes of the tables when they were last truncated and filled."""
         self._isolation: Isolation | None = None
@@ -233,6 +237,18 @@ class Copy:
         self._isolation = level
         self.database.disconnect()
 
+    @contextlib.contextmanager
+    def seeded(self, tables: Mapping[str, TableRows]) -> Iterator[PostgresSeed]:
+        """Load these rows, and yield them as a seed."""
+        self.load(tables)
+        # Only a replay can have changed the schema, and the backend of its seed has then noticed that.
+        catalog = self._last_seed.backend.prepare() if self._last_seed else None
+        with self.database.seed(catalog) as seed:
+            self._last_seed = seed
+            for name, table in seed.catalog.tables.items():
+                self._as_text[name] = TableRows(table.stored_columns, seed.contents[name])
+            yield seed
+
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
         known = self._columns.keys() | self._of_extensions
@@ -240,7 +256,7 @@ class Copy:
             raise Mismatch(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
         truncated = self._with_dependents(self._bloated_tables())
-        changed = {name: rows for name, rows in wanted.items() if name in truncated or rows != self._loaded.get(name)}
+        changed = {name: rows for name, rows in wanted.items() if name in truncated or not self._holds(name, rows)}
         statements = [statement for name, table in changed.items() for statement in self._switch_checks(name, table)]
         if truncated:
             statements.append(f"TRUNCATE {', '.join(self._names[name] for name in truncated)}")
@@ -250,12 +266,17 @@ class Copy:
         except QueryFailed as error:
             raise Mismatch(f"is tested with rows that PostgreSQL does not accept ({error})") from None
         self._loaded |= changed
+        for name in changed:
+            self._as_text.pop(name, None)
         if truncated:
             self._compact_pages |= {name: pages for name, pages in self._pages().items() if name in truncated}
 
     def query(self, sql: str) -> list[tuple[Any, ...]]:
         """Read what is committed, outside of any schedule."""
         return self._client.query(sql)
+
+    def _holds(self, name: str, table: TableRows) -> bool:
+        return table in (self._loaded.get(name), self._as_text.get(name))
 
     def _pages(self) -> dict[str, int]:
         counts = page_counts(self._client.query)
