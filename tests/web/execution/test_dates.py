@@ -62,3 +62,13 @@ def test_a_time_that_ignores_the_clock_is_a_date():
     runs = [run(0), run(0)]
     dates.learn_fixed(*runs)
     assert set(names_of(dates, runs)) == {"1970-01-01 00:00:00"}
+
+
+@pytest.mark.parametrize("pause", [1, 45, 3600])
+def test_the_pause_between_the_tests_of_a_pair_makes_no_date_and_hides_none(pause):
+    dates = Dates(CATALOG)
+    dates.clocks = {REQUEST_TIME, REQUEST_TIME + pause}
+    readings = [run(REQUEST_TIME), run(REQUEST_TIME + pause)]
+    assert set(names_of(dates, readings)) == {TIME}
+    first, second, extended = names_of(dates, [*readings, run(REQUEST_TIME + pause + 86400)])
+    assert first == second != extended

@@ -11,6 +11,9 @@ Even a date may include a reading, as ``max(now, paid_until) + 30 days`` does. S
 each gets the name of an earlier one from which only the duration of their runs may separate it. A slow machine merges
 more dates, and so cannot cause a false alarm. A column in which two runs of one schedule disagree, as with random
 jitter, is compared only by whether it is set.
+
+The requests of a pair have the clocks of their own tests, between which pytest may have waited for minutes. So two
+times are also in one group if just that pause separates them.
 """
 
 import contextlib
@@ -66,6 +69,8 @@ class Dates:
     def __init__(self, catalog: Catalog) -> None:
         self.deadlines: set[Column] = set()
         """The columns that an update sets to another time than the present, such as ``now + 2 days``."""
+        self.clocks: set[float] = set()
+        """The times at which the clocks of the requests start."""
         self._tables = catalog.tables
         self._groups: defaultdict[Column, list[_Written]] = defaultdict(list)
         """The first time of each group."""
@@ -74,16 +79,21 @@ class Dates:
         self._fixed: set[Column] = set()
         self._unsteady: set[Column] = set()
 
-    def add(self, observation: Observation) -> None:
-        """Group the times of a run. Call this for each run before its rows are compared."""
+    def add(self, observation: Observation) -> bool:
+        """Group the times of a run, and return whether a group is new. Call this before its rows are compared."""
+        has_new_group = False
+        pauses = {0, *(one - other for one in self.clocks for other in self.clocks)}
         for column, times in self._written_in(observation).items():
             groups = self._groups[column]
             for time in times:
-                near = [first for first in groups if time.may_equal(first, MIN_DISTANCE_S)]
+                shifted = [time._replace(value=time.value + pause) for pause in pauses]
+                near = [first for first in groups if any(each.may_equal(first, MIN_DISTANCE_S) for each in shifted)]
                 first = min(near, key=time.distance_to, default=time)
                 if first is time:
                     groups.append(time)
+                    has_new_group = True
                 self._firsts.setdefault((column, time.value), first.value)
+        return has_new_group
 
     def learn(self, one: Observation, other: Observation) -> None:
         """Take note of the columns in which two runs of one schedule disagree."""
