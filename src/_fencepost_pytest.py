@@ -64,6 +64,11 @@ def add_options(add: Callable[..., object]) -> None:
         help="examine only the requests that can reach code which differs from this Git revision",
     )
     add(
+        "--fencepost-shard",
+        metavar="K/N",
+        help="run all tests, but examine only the Kth of N shares of the endpoints and pairs",
+    )
+    add(
         "--fencepost-budget",
         type=int,
         metavar="N",
@@ -80,6 +85,11 @@ def add_options(add: Callable[..., object]) -> None:
         type=float,
         metavar="SECONDS",
         help="wait at most this long for the examination, and report what is left (default: no limit)",
+    )
+    add(
+        "--fencepost-max-memory",
+        metavar="SIZE",
+        help="keep the forks of the tests within this, such as 1.5G (default: half of the machine or the container)",
     )
     add("--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)")
     add("--fencepost-try-fixes", action="store_true", help="try the usual fixes for each error, without editing a file")

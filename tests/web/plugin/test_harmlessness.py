@@ -15,7 +15,7 @@ from fencepost.storage.postgres.connection import Client
 from fencepost.storage.postgres.server import choose_server
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Aborted
-from fencepost.web.execution import replayer
+from fencepost.web.execution import branches, replayer
 from fencepost.web.recording import recorder, traces
 from fencepost.web.replay import checkpoint
 from tests.waiting import eventually
@@ -104,11 +104,11 @@ def test_a_fork_that_hangs_in_a_lock_does_not_hang_the_test(monkeypatch):
 
 @pytest.mark.parametrize("method", ["prepare", "create_tables"])
 def test_the_examiner_does_not_wait_for_a_silent_checkpoint(monkeypatch, method):
-    monkeypatch.setattr(replayer, "SILENCE_TIMEOUT_S", 0)
+    monkeypatch.setattr(branches, "SILENCE_TIMEOUT_S", 0)
     ours, theirs = Channel.pair()
-    silent = replayer.Replayer(SimpleNamespace(snapshot=None), ours)
+    silent = replayer.Replayer(SimpleNamespace(snapshot=None, session=1), ours)
     with contextlib.closing(theirs), contextlib.closing(silent), pytest.raises(Aborted, match="hangs"):
-        getattr(silent, method)(None)
+        getattr(silent, method)("a setup")
 
 
 def test_a_bug_in_the_recorder_is_reported_and_not_raised(monkeypatch):

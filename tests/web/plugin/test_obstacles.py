@@ -13,7 +13,8 @@ from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, 
 from fencepost.web.data.options import Options
 from fencepost.web.examiner.examination import Examination, as_obstacle
 from fencepost.web.examiner.process import Examiner
-from fencepost.web.execution.replayer import Workspace, receive
+from fencepost.web.execution.branches import receive
+from fencepost.web.execution.replayer import Workspace
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
 from tests.web.service.test_backlog import job_for, obstacles
@@ -49,7 +50,9 @@ def test_the_loss_of_the_server_is_not_blamed_on_a_request(monkeypatch, tmp_path
         monkeypatch.setenv(SERVER_VARIABLE, f"postgresql://user@/postgres?host={tmp_path}")
     ours, theirs = Channel.pair()
     theirs.close()
-    (state,) = Examiner(choose_server(None), tmp_path, Options()).examine(job_for("POST /a"), [ours], None)
+    (state,) = Examiner(choose_server(None), tmp_path, Options()).examine(
+        job_for("POST /a"), [ours], Workspace(None, "", Options())
+    )
     results = state.results
     reason = "has odd rows" if is_reachable else "cannot be replayed without the PostgreSQL server"
     assert obstacles(results) == {"POST /a": [reason]}
@@ -76,7 +79,7 @@ def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path
     monkeypatch.setattr(Examination, "examine_pair", refuse)
     monkeypatch.setattr(Examiner, "_outage", lambda _: None)
     job = job_for("POST /a", "POST /b")
-    (state,) = Examiner(None, tmp_path, Options()).examine(job, list(Channel.pair()), None)
+    (state,) = Examiner(None, tmp_path, Options()).examine(job, list(Channel.pair()), Workspace(None, "", Options()))
     assert (state.is_examined, obstacles(state.results)) == (False, {})
     assert state.results.pairs.unstaged == {("POST /a", "POST /b"): "they do not use the same rows"}
 

@@ -16,8 +16,10 @@ from fencepost.web.data.findings import FormerIdentity, Scenario
 from fencepost.web.data.obstacles import Blocked, FailsAlone, NotExamined, UnsupportedStack
 from fencepost.web.data.results import Edits, EndpointResult, Results
 from fencepost.web.data.rules import Evidence, Rule
+from fencepost.web.data.shards import Shard
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.files import accept_findings
+from fencepost.web.reporting.reach import Effort
 from tests.web.reporting.samples import (
     TEST,
     accepting,
@@ -282,6 +284,22 @@ def test_a_second_bug_is_no_refactoring(findings, changes):
     assert [
         len(cause.findings) for cause in report_of(results_of(*findings, **changes), accepting(race())).failing
     ] == [1]
+
+
+@pytest.mark.parametrize(("function", "is_accepted"), [("buy", False), ("purchase", True)])
+def test_a_shard_takes_a_pair_for_a_move_only_if_the_old_function_is_gone(function, is_accepted):
+    Path("shop").mkdir()
+    Path("shop/views.py").write_text(f"def {function}(request): ...")
+    found = moved(scenario=Scenario.PAIR)
+    report = report_of(results_of(found), accepting(race()), effort=Effort(shard=Shard(1, 2)))
+    assert report.acceptance.accepts(found) == is_accepted
+
+
+def test_no_entry_is_stale_in_a_shard_or_after_a_lack_of_memory():
+    entries = accepting(race())
+    assert report_of(results_of(), entries).acceptance.stale_entries() == entries
+    assert report_of(results_of(), entries, effort=Effort(shard=Shard(1, 2))).acceptance.stale_entries() == []
+    assert report_of(results_of(omissions={"the reader GET /"}), entries).acceptance.stale_entries() == []
 
 
 def test_the_entry_of_a_deleted_url_does_not_accept_the_bug_of_a_new_one():

@@ -24,7 +24,7 @@ def output_of_waiting(seconds, *, is_terminal):
         if isinstance(question, Collect):
             return results_of(race(), crash("buy"))
         clock.now += 1
-        return SimpleNamespace(stages=1, jobs=2, begun=1, finished=1, fixing=None, may_go_on=clock.now > seconds)
+        return SimpleNamespace(revision=1, jobs=2, begun=1, finished=1, fixing=None, may_go_on=clock.now > seconds)
 
     stream = io.StringIO()
     stream.isatty = lambda: is_terminal

@@ -83,11 +83,11 @@ class Checkpoint:
         self.is_open = False
 
 
-def member_with(endpoint, footprint, *, is_partner=False, memory_bytes=0):
+def member_with(endpoint, footprint, *, is_partner=False):
     recording = SimpleNamespace(
         endpoint=endpoint, test=endpoint, is_partner=is_partner, is_discovered=False, is_refused=False
     )
-    return Member(recording, Checkpoint(), memory_bytes, is_other_payload=False, footprint=footprint)
+    return Member(recording, Checkpoint(), is_other_payload=False, footprint=footprint)
 
 
 def chosen_by(pool, members):
@@ -128,10 +128,10 @@ def test_each_conflict_is_chosen_once_or_counted(seed, monkeypatch):
 
 
 @pytest.mark.unit
-def test_the_choice_does_not_depend_on_the_size_of_the_test_process():
+def test_two_requests_are_paired_although_many_others_lie_between_them():
     footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
     footprints = [footprint, *[Footprint()] * 20, footprint]
-    members = [member_with(str(number), each, memory_bytes=2**30) for number, each in enumerate(footprints)]
+    members = [member_with(str(number), each) for number, each in enumerate(footprints)]
     assert chosen_by(Pool(None), members) == [("0", "21")]
 
 

@@ -88,7 +88,7 @@ def test_partners_are_replayed_only_if_an_affected_request_may_need_them():
 def test_partners_do_not_hold_up_the_tests_and_wait_only_while_the_pool_would_keep_them():
     backlog = Backlog(Options())
     for number in range(backlogs.POOL_SIZE):
-        submit(backlog, str(number), is_partner=True, checkpoints=[mock.Mock()], memory_bytes=2**30)
+        submit(backlog, str(number), is_partner=True, checkpoints=[mock.Mock()])
     assert is_reached(backlog, Goal.ROOM)
     submit(backlog, "one more", is_partner=True, checkpoints=[mock.Mock()])
     assert advance(backlog) == "0"
@@ -168,11 +168,14 @@ def test_the_same_jobs_are_examined_however_far_the_examination_lags_behind(seed
     assert examined(lag=0) == examined(lag=0.7) == examined(lag=1)
 
 
-def test_the_tests_wait_while_the_checkpoints_may_take_too_much_memory():
-    backlog = Backlog(Options())
-    for name in "abc":
+@pytest.mark.parametrize(
+    ("options", "jobs"), [(Options(), backlogs.JOBS_PER_EXAMINER), (Options(max_time_s=600), backlogs.MAX_JOBS)]
+)
+def test_the_tests_run_far_ahead_only_if_the_time_is_limited(options, jobs):
+    backlog = Backlog(options)
+    for number in range(jobs):
         assert is_reached(backlog, Goal.ROOM)
-        submit(backlog, name, memory_bytes=backlogs.MAX_MEMORY_BYTES * 2 // 5)
+        submit(backlog, str(number))
     assert not is_reached(backlog, Goal.ROOM)
     advance(backlog)
     assert is_reached(backlog, Goal.ROOM)

@@ -72,8 +72,6 @@ class Job:
     is_from_pool: bool = False
     is_rivalry: bool = False
     """Whether it is a pair at one endpoint that is raced only if the first request gets the other refused."""
-    memory_bytes: int = 0
-    """The most that its checkpoints can come to take. At first, they share nearly all of it with the tests."""
     trial: Trial | None = None
 
     @property
@@ -181,8 +179,8 @@ class BacklogStatus:
 
     may_go_on: bool
     """Whether the goal is reached, or the time has run out."""
-    stages: int
-    """How many stages have ended. The results change only when this does."""
+    revision: int
+    """How many stages have changed the findings."""
     jobs: int
     begun: int
     """How many of the jobs have had their first stage."""
@@ -215,6 +213,11 @@ class Abandon:
     """Tells an examiner to forget a job that it has begun."""
 
     number: int
+
+
+@dataclass(frozen=True)
+class FreeMemory:
+    """Tells an examiner to end the branches that it keeps only in case that a later job needs them."""
 
 
 @dataclass

@@ -10,6 +10,7 @@ from typing import Self
 from fencepost.base.errors import ConfigError
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.recordings import RecordedUnit, without_operation
+from fencepost.web.data.shards import Shard
 from fencepost.web.data.units import Delivery
 
 
@@ -119,7 +120,10 @@ class Options:
     """How many pairs of different requests the pool may choose. By default, that depends on the number of requests."""
     max_time_s: float = math.inf
     """How long pytest may wait for the examination, in total."""
+    max_memory_bytes: float = math.inf
+    """The budget for all forks of the test processes."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
+    shard: Shard = field(default_factory=Shard)
     settings: Mapping[str, object] = field(default_factory=dict)
     """What production has but the tests do not, such as ``ATOMIC_REQUESTS``. It applies only to replays."""
     effects: Mapping[str, object] = field(default_factory=dict)

@@ -118,6 +118,8 @@ class RecordedUnit:
     """The names of the invariants that apply to its test."""
     writes: frozenset[Use] = frozenset()
     clock: Clock = field(default_factory=Clock)
+    session: int = 0
+    """The session of its checkpoint's processes. It tells that checkpoint from all others that are alive."""
     is_refused: bool = False
     """Whether its test saw it refused. It is kept only as the rival of an accepted request, on the rows of that."""
     is_discovered: bool = False

@@ -214,6 +214,8 @@ class Results:
 
     requests: int = 0
     endpoints: dict[str, EndpointResult] = field(default_factory=dict)
+    elsewhere: dict[str, EndpointResult] = field(default_factory=dict)
+    """The endpoints of the other shards, which this one has only rehearsed. The service sets this last."""
     findings: list[Finding] = field(default_factory=list)
     """All findings. Several may have the same cause."""
     caveats: set[str] = field(default_factory=set)
@@ -221,6 +223,8 @@ class Results:
     unfinished: int = 0
     """How many requests, or pairs of them, were not examined to the end when the run was interrupted or out of time."""
     is_out_of_time: bool = False
+    omissions: set[str] = field(default_factory=set)
+    """What was left out for lack of memory, such as ``the reader GET /orders``."""
     failures: list[str] = field(default_factory=list)
     """Failures of Fencepost itself that concern no single endpoint."""
     has_deselected_tests: bool = False
@@ -242,13 +246,19 @@ class Results:
         return not self.unfinished and not self.failures
 
     @property
+    def known_endpoints(self) -> set[str]:
+        return {*self.endpoints, *self.elsewhere, *self.excluded}
+
+    @property
     def has_examined(self) -> bool:
-        return any(each.is_examined and not each.only_arranges for each in self.endpoints.values())
+        """Whether the run has examined anything. A shard may have an empty share, so all shards count."""
+        return any(each.is_examined and not each.only_arranges for each in (self.endpoints | self.elsewhere).values())
 
     @property
     def writers(self) -> list[EndpointResult]:
         """The endpoints that have written, and whose findings could fail the run."""
-        return [each for each in self.endpoints.values() if each.writing_requests and not each.only_arranges]
+        endpoints = self.endpoints | self.elsewhere
+        return [each for each in endpoints.values() if each.writing_requests and not each.only_arranges]
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
@@ -267,6 +277,7 @@ class Results:
         self.caveats |= other.caveats
         self.unfinished += other.unfinished
         self.is_out_of_time |= other.is_out_of_time
+        self.omissions |= other.omissions
         self.failures += [failure for failure in other.failures if failure not in self.failures]
         self.has_deselected_tests |= other.has_deselected_tests
         self.has_failed_tests |= other.has_failed_tests

@@ -78,12 +78,16 @@ class Examination:
         self._tests = None if is_trial else RegressionTestWriter(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
-        """Take a request through all scenarios, and yield between the stages."""
+        """Take a request through all scenarios, and yield between the stages.
+
+        The request of another shard gets only the first stage, without any schedule.
+        """
         part = ActorPart(replayer)
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
         recording = replayer.recording
         delivery = self._options.declarations.delivery_of(recording)
+        is_rehearsal = not self._options.shard.owns(recording.endpoint)
         race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
@@ -91,7 +95,8 @@ class Examination:
             self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
             if delivery.may_overlap:
                 race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-                self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
+                if not is_rehearsal:
+                    self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
             else:
                 result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
                 self._calibrate(testbed, part, once)
@@ -99,6 +104,8 @@ class Examination:
         result.examined_writes |= recording.writes
         self._results.examined_runs.append(examined_run(once, recording))  # only now, since it vouches for its writes
         yield
+        if is_rehearsal:
+            return
 
         with resuming(self._copy, testbed):
             if race and not race.is_finished:

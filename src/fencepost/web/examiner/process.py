@@ -5,7 +5,7 @@ import signal
 import sys
 import tempfile
 from collections.abc import Generator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
@@ -13,19 +13,22 @@ from fencepost.base.host.orphans import end_with_parent
 from fencepost.base.text import add_secret
 from fencepost.races.secrets import Secrets
 from fencepost.sandbox import kernel
-from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Advance, Job, JobState, Review
+from fencepost.web.data.jobs import Advance, FreeMemory, Job, JobState, Review
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import add_secret_settings
 from fencepost.web.data.results import Results
 from fencepost.web.examiner.examination import Examination, as_obstacle
+from fencepost.web.execution.branches import PreparedBranches
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.scenarios.followers import Followers
+
+SPARE_BRANCHES = 6
+"""How many prepared branches are kept for later jobs. Each has about 20 MB of its own."""
 
 _Stages = Generator[JobState, tuple[Review, Sequence[Channel]]]
 """A job that yields its state after each stage. It is sent what has come with the ``Advance`` for the next one."""
@@ -45,28 +48,34 @@ class Examiner:
         add_secret_settings(self.options.settings)
         jobs: dict[int, _Stages] = {}
         with contextlib.closing(Copies(self.server, self.directory)) as copies:
+            branches = PreparedBranches()
+            scratch = tempfile.mkdtemp(dir=self.directory)  # the service removes it
+            workspace = Workspace(copies, scratch, self.options, branches=branches)
             while True:
                 message, checkpoints = channel.receive_with_attachments()
+                if isinstance(message, FreeMemory):
+                    branches.trim(spares=0)
+                    channel.send(None)
+                    continue
                 state = None
                 if isinstance(message, Advance) and message.job is not None:
-                    jobs[message.number] = self.examine(message.job, checkpoints, copies)
+                    jobs[message.number] = self.examine(message.job, checkpoints, workspace)
                     state = next(jobs[message.number])
                 elif isinstance(message, Advance) and message.number in jobs:
                     state = jobs[message.number].send((message.review, checkpoints))
                 if message.number in jobs and (state is None or state.is_finished):
                     jobs.pop(message.number).close()
+                branches.trim(SPARE_BRANCHES)
                 channel.send(state)
 
-    def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> _Stages:
+    def examine(self, job: Job, checkpoints: Sequence[Channel], workspace: Workspace) -> _Stages:
         """Examine a job, and yield its state after each stage. Closing the generator ends the checkpoints."""
         state = JobState()
         replayers = [Replayer(*each) for each in zip([*job.requests, *job.followers], checkpoints, strict=True)]
         with contextlib.ExitStack() as resources:
-            scratch = tempfile.mkdtemp(dir=self.directory)
-            resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
             for replayer in replayers:
                 resources.callback(replayer.close)
-            workspace = Workspace(copies, scratch, self.options, job.trial.edits if job.trial else ())
+            workspace = replace(workspace, edits=job.trial.edits if job.trial else ())
             try:
                 yield from self._stages(job, replayers, workspace, state)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined

@@ -3,8 +3,8 @@
 import contextlib
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import assert_never
+from dataclasses import dataclass, field, replace
+from typing import Self, assert_never
 
 from fencepost.program.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
@@ -16,8 +16,9 @@ from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import Ending, FunctionName, Message, Outcome, Retry
+from fencepost.web.execution.branches import receive
 from fencepost.web.execution.redis import RedisRelay, SharedKeys, is_timeout_set_by_library
-from fencepost.web.execution.replayer import Replayer, receive
+from fencepost.web.execution.replayer import Replayer
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import (
     CacheAccess,
@@ -114,6 +115,18 @@ class SharedState:
     """How many replays have begun."""
     ended: int = 0
     ended_pids: set[int] = field(default_factory=set)
+
+    def copy(self) -> Self:
+        """Return the state for another execution that goes on from here."""
+        assert not self.redis.is_in_use, "the keys are in the server, and cannot be copied"
+        return replace(
+            self,
+            cache=dict(self.cache),
+            redis=SharedKeys(),
+            tasks=dict(self.tasks),
+            undelivered=dict(self.undelivered),
+            ended_pids=set(self.ended_pids),
+        )
 
 
 class Relay:

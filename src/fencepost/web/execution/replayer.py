@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.redis.own_server import is_server_installed
@@ -20,34 +20,27 @@ from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.schemas import OrmSchema
 from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import FunctionName
+from fencepost.web.execution.branches import Branch, PreparedBranches, receive_in_time
 from fencepost.web.execution.database.copies import Copies, Copy
-from fencepost.web.replay.files.overlay import execution_directory
-from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
+from fencepost.web.replay.files.overlay import execution_directory, has_changes
+from fencepost.web.replay.messages import CreateTables, Executing, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
-
-SILENCE_TIMEOUT_S = 120.0
-"""How long a checkpoint may take to prepare itself, or a migration to get to its next statement."""
 
 
 class Replayer:
-    """A handle to a checkpoint, which makes its request any number of times. ``close`` ends it and its forks."""
+    """One job's handle to a checkpoint, which makes its request any number of times. Call ``close`` last."""
 
     def __init__(self, recording: RecordedUnit, channel: Channel) -> None:
         self.recording = recording
         self.needs_transaction = False
         """See ``Production.needs_transaction``."""
-        self._channel = channel
-        self._setup: ReplaySetup | None = None
-        self._warm_up: list[Loadable] = []
+        self._branch = Branch(channel, recording.session, user=self)
         self._obstacle: NotExamined | None = None
         self._replay_lifelines: set[Channel] = set()
-        self._lifeline, theirs = Channel.pair()
-        with contextlib.closing(theirs), contextlib.suppress(OSError):  # the next message fails, too
-            channel.send(None, [theirs])
 
     def close(self) -> None:
-        self._lifeline.close()
-        self._channel.close()
+        self.end_replays()
+        self._branch.leave(self)
 
     def end_replays(self) -> None:
         """Kill the replays that are still running. Any thread may call this."""
@@ -65,26 +58,35 @@ class Replayer:
         except (Blocked, Aborted) as obstacle:
             return self._create_tables(CreateTables(setup, snapshot, migration_failure=f"one of them {obstacle}"))
 
-    def prepare(self, setup: ReplaySetup) -> None:
+    def prepare(self, setup: ReplaySetup, shared: PreparedBranches | None = None) -> None:
         """Point the checkpoint at a copy. That is possible only once."""
         if self._obstacle is not None:
             raise self._obstacle
-        if self._setup is None:
+        if self._branch.setup == setup:
+            return
+        if self._branch.setup is not None:
+            raise NotExamined("has a test that changes the database schema between its requests")
+        if shared and (prepared := shared.find(self.recording.session, setup)):
+            self._branch.leave(self)
+            self._branch = prepared
+            prepared.users.add(self)
+        else:
             try:
-                _send(self._channel, Prepare(setup))
-                _receive_in_time(self._channel)
+                self._branch.prepare(setup)
             except NotExamined as obstacle:
                 self._obstacle = obstacle
                 self.close()
                 raise
-            self._setup = setup
-        elif setup != self._setup:
-            raise NotExamined("has a test that changes the database schema between its requests")
+        if shared:
+            shared.note_use(self._branch)
 
     def discard_written_files(self) -> None:
         """Undo what replays have written, including those of other requests in the same workspace."""
-        assert self._setup is not None  # only a prepared checkpoint has replays
-        remove_tree(Path(execution_directory(self._setup.scratch)))
+        remove_tree(Path(execution_directory(self._scratch)))
+
+    def has_written_files(self) -> bool:
+        """Return whether ``discard_written_files`` would undo anything."""
+        return has_changes(self._scratch)
 
     def replay(
         self,
@@ -97,18 +99,23 @@ class Replayer:
         watched: FunctionName | None = None,
     ) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
-        warm_up, self._warm_up = self._warm_up, []
+        warm_up, self._branch.warm_up = self._branch.warm_up, []
         message = StartReplay(
             elapsed_s, warm_up, translation, checks_invariants, task, watched, self.needs_transaction, amendment
         )
         return self._fork(message)
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
-        self._warm_up += loadables
+        self._branch.warm_up += loadables
+
+    @property
+    def _scratch(self) -> str:
+        assert self._branch.setup is not None  # only a prepared checkpoint has replays
+        return self._branch.setup.scratch
 
     def _create_tables(self, request: CreateTables) -> OrmSchema:
         with self._fork(request) as fork:
-            while isinstance(message := _receive_in_time(fork), Executing):
+            while isinstance(message := receive_in_time(fork), Executing):
                 fork.send(None)
             return cast("OrmSchema", message)
 
@@ -119,37 +126,12 @@ class Replayer:
         self._replay_lifelines.add(lifeline)
         try:
             with contextlib.closing(theirs), contextlib.closing(their_lifeline):
-                _send(self._channel, message, [theirs, their_lifeline])
+                self._branch.send(message, [theirs, their_lifeline])
             yield ours
         finally:
             self._replay_lifelines.remove(lifeline)
             lifeline.close()
             ours.close()
-
-
-def _receive_in_time(channel: Channel) -> Any:
-    """Like ``receive``, with a timeout. A replay needs no such timeout, since the scheduler has its own."""
-    if not channel.is_ready(SILENCE_TIMEOUT_S):
-        raise Aborted("hangs in a fork of the test process, perhaps on a lock that another thread was holding")
-    return receive(channel)
-
-
-def receive(channel: Channel) -> Any:
-    """Return the next message of a checkpoint or a replay. Raise ``NotExamined`` if it has given up."""
-    try:
-        message = channel.receive()
-    except EOFError:
-        raise Aborted("exits or gets killed when it is replayed, perhaps for lack of memory") from None
-    if isinstance(message, NotExamined):
-        raise message
-    return message
-
-
-def _send(channel: Channel, message: object, attachments: Sequence[Channel] = ()) -> None:
-    try:
-        channel.send(message, attachments)
-    except OSError:
-        raise Aborted("cannot be replayed: the fork of its test has died, perhaps for lack of memory") from None
 
 
 @dataclass(frozen=True)
@@ -161,6 +143,7 @@ class Workspace:
     """The only directory that replays may write."""
     options: Options
     edits: Remedy = ()
+    branches: PreparedBranches | None = None
 
     def copy_for(self, replayer: Replayer) -> Copy:
         """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
@@ -174,7 +157,7 @@ class Workspace:
         return copy
 
     def prepare(self, replayer: Replayer, copy: Copy) -> None:
-        replayer.prepare(self._setup(replayer, copy.address))
+        replayer.prepare(self._setup(replayer, copy.address), self.branches)
 
     def _setup(self, replayer: Replayer, address: Address) -> ReplaySetup:
         options = self.options

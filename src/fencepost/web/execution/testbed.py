@@ -2,15 +2,14 @@
 
 import contextlib
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Self, cast
 
 from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import EffectRules
 from fencepost.races.callbacks import Invariant
-from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer, State
 from fencepost.races.observations import Observation
 from fencepost.races.secrets import Secrets
@@ -18,18 +17,19 @@ from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
-from fencepost.schedules.strategies import Chooser, replay
-from fencepost.schedules.threads import ThreadHost
-from fencepost.storage.database import Contents, Seed
+from fencepost.schedules.strategies import replay
+from fencepost.storage.postgres.database import PostgresSeed
 from fencepost.storage.sql.effects import Effects, Regions
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Declarations
 from fencepost.web.data.recordings import SESSION_TABLES, TableRows
 from fencepost.web.data.rules import Rule
-from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
+from fencepost.web.execution.actors import ActorPart, ActorResult
 from fencepost.web.execution.changes import Change, Changes, ChangeType, changes_of, column_of
 from fencepost.web.execution.dates import Dates
+from fencepost.web.execution.executor import ReplayExecutor
 from fencepost.web.execution.names import is_named_like_log
+from fencepost.web.execution.prefixes import Prefixes
 from fencepost.web.replay.invariants import Violations
 from fencepost.web.replay.messages import Effect
 
@@ -44,7 +44,12 @@ class Testbed:
     """
 
     def __init__(
-        self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations, *, compares_dates: bool = True
+        self,
+        seed: PostgresSeed,
+        rows: Mapping[str, TableRows],
+        declarations: Declarations,
+        *,
+        compares_dates: bool = True,
     ) -> None:
         """Create a testbed. One that is compared with another must leave out dates, whose names are its own."""
         self.seed = seed
@@ -66,13 +71,22 @@ class Testbed:
         """The tables that a request reads before it inserts into them, if it does that at all."""
         self._runs: dict[tuple[tuple[ActorPart, ...], Schedule], RequestRun] = {}
         self._recalls: defaultdict[tuple[ActorPart, ...], Recall] = defaultdict(Recall)
+        self._prefixes = Prefixes()
 
     @contextlib.contextmanager
     def executor(
         self, parts: Sequence[ActorPart], invariant: Invariant | None = None, independence: Independence | None = None
-    ) -> Iterator[Executor]:
+    ) -> Iterator[ReplayExecutor]:
         """Yield an executor for these actors. Its methods raise ``NotExamined`` if a replay gives up."""
-        executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence(), self._note_dates)
+        self._dates.clocks.update(part.replayer.recording.clock.time for part in parts)
+        executor = ReplayExecutor(
+            self.seed,
+            parts,
+            independence or Independence(),
+            invariant=invariant,
+            prefixes=self._prefixes,
+            note_run=self._note_dates,
+        )
         try:
             yield executor
         finally:
@@ -111,26 +125,31 @@ class Testbed:
             for run in correct:
                 self.excused |= run.violations
 
-    def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
-        """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated."""
+    def run(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> "RequestRun":
+        """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated.
+
+        With ``may_resume``, all parts but the last may have the random values and the times of an earlier run.
+        """
         if known := self._recalls[parts].find(replay(schedule)):
             schedule = known.schedule
         if (parts, schedule) not in self._runs:
-            self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule)
+            self._runs[parts, schedule] = self.run_anew(*parts, schedule=schedule, may_resume=may_resume)
         return self._runs[parts, schedule]
 
     def forget_runs(self) -> None:
         self._runs.clear()
         self._recalls.clear()
+        self._prefixes.clear()
 
     def remember(self, parts: Sequence[ActorPart], observation: Observation) -> None:
         """Let ``run`` know an execution of a search, by any schedule that leads to it."""
         self._recalls[tuple(parts)].add(observation.execution)
         self._runs[tuple(parts), observation.execution.schedule] = RequestRun(self, observation)
 
-    def run_anew(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
+    def run_anew(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> "RequestRun":
         """Like ``run``, but for seeing what differs from an earlier time."""
         with self.executor(parts) as executor:
+            executor.may_resume = may_resume
             run = RequestRun(self, executor.observe(replay(schedule)))
         if len(parts) == 1:  # what counts as a log must not change in the middle of a search
             self._consulted |= _read_before_inserting(run.statements)
@@ -149,8 +168,8 @@ class Testbed:
         return change.is_timestamp and (change.table, column_of(change.column)) in self._dates.deadlines
 
     def _note_dates(self, observation: Observation) -> None:
-        self._dates.add(observation)
-        self.normalizer.forget_states()
+        if self._dates.add(observation):
+            self.normalizer.forget_states()
 
     def is_log(self, table: str) -> bool:
         """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
@@ -267,50 +286,3 @@ def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
         read |= {region.name for region in queried_by(effects)} - inserted
         inserted |= {region.name for region in effects.inserts}
     return read
-
-
-class _ReplayExecutor(Executor):
-    """An executor whose actors relay replays, and which checks the user's invariants after each run."""
-
-    def __init__(
-        self,
-        seed: Seed,
-        parts: Sequence[ActorPart],
-        invariant: Invariant | None,
-        independence: Independence,
-        note_run: Callable[[Observation], None],
-    ) -> None:
-        self._note_run = note_run
-        self._delay_s = max(part.delay_s for part in parts)
-        self._shared = SharedState()
-        self._first = parts[0]
-        self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
-        super().__init__(seed, self._thread_hosts, independence, invariant=invariant)
-
-    def close(self) -> None:
-        for host in self._thread_hosts:
-            host.close()
-
-    def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
-        self._shared = SharedState()
-        execution = super().run(choose, only, checks=checks)
-        for outcome in execution.outcomes.values():
-            if outcome.error is not None:  # that of the application is a response
-                raise outcome.error
-        self.latest = replace(self.latest, started=self.latest.started - self._delay_s)  # as its clocks have seen it
-        self._note_run(self.latest)
-        return execution
-
-    def _checked(self, observation: Observation, changed: Contents) -> Observation:
-        observation = super()._checked(observation, changed)
-        has_failed = any(outcome.error for outcome in observation.execution.outcomes.values())
-        if has_failed or self._first.checks_invariants or not self._first.replayer.recording.invariants:
-            return observation
-        check = ActorPart(self._first.replayer, checks_invariants=True)
-        outcome = self._call("an invariant", partial(self._act, check), changed)
-        if outcome.error is not None:
-            raise outcome.error
-        return replace(observation, violations=cast("ActorResult", outcome.value).violations)
-
-    def _act(self, part: ActorPart) -> ActorResult:
-        return Relay(part, self._shared).run()

@@ -1,6 +1,7 @@
 """Reads the options that ``_fencepost_pytest`` declares. Each function raises ``ConfigError`` for an invalid one."""
 
 import math
+import re
 import shlex
 from collections.abc import Iterator
 from itertools import pairwise
@@ -9,9 +10,11 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import usable_cpus
+from fencepost.base.host.memory import allowed_memory
 from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.web.data.options import Budget, Declarations, EndpointFilter, Options, parse_effects, parse_functions
 from fencepost.web.data.production_settings import add_secret_settings, parse_settings, shown_value
+from fencepost.web.data.shards import Shard
 from fencepost.web.reporting.reach import Effort, Scope
 from fencepost.web.reporting.report import Command, ReportOptions
 
@@ -20,6 +23,7 @@ COMMAND = pytest.StashKey[Command]()
 
 _FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
 _OPTIONS_FOR_RERUN = ("--ds", "--dc", "-c", "--config-file", "--rootdir", "--fencepost-budget")
+_BYTES_PER_UNIT = {"M": 2**20, "G": 2**30}
 _FILTERS = ("keyword", "markexpr", "deselect", "lf", "stepwise")
 
 
@@ -31,10 +35,12 @@ def options_of(config: pytest.Config) -> Options:
         budget=Budget.of(_budget(config)),
         max_pairs=_max_pairs(config),
         max_time_s=_max_time(config),
+        max_memory_bytes=_max_memory(config),
         endpoints=EndpointFilter(
             only=config.getoption("fencepost_only"),
             excluded=[*config.getini("fencepost_exclude"), *config.getoption("fencepost_exclude")],
         ),
+        shard=_shard(config),
         settings=settings,
         effects=parse_effects(config.getini("fencepost_effects")),
         functions=parse_functions(config.getini("fencepost_functions")),
@@ -65,10 +71,12 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         endpoints=options.endpoints,
         effort=Effort(
             budget=_budget(config),
+            shard=options.shard,
             has_pairs=options.max_pairs != 0,
             has_all_endpoints=not (options.endpoints.only or config.getoption("fencepost_exclude")),
         ),
         functions=options.functions,
+        max_memory_bytes=options.max_memory_bytes,
         revision=config.getoption("fencepost_changed"),
         command=config.stash.get(COMMAND, Command()),
         arguments=list(_arguments_for_rerun(config)),
@@ -119,11 +127,29 @@ def _max_pairs(config: pytest.Config) -> int | None:
     return count
 
 
+def _shard(config: pytest.Config) -> Shard:
+    text: str | None = config.getoption("fencepost_shard")
+    shard = Shard() if text is None else Shard.parse(text)
+    if config.getoption("fencepost_try_fixes") and not shard.is_whole:
+        raise ConfigError("--fencepost-try-fixes tries each fix on all endpoints; run it without --fencepost-shard")
+    return shard
+
+
 def _max_time(config: pytest.Config) -> float:
     seconds: float | None = config.getoption("fencepost_max_time")
     if seconds is not None and not seconds > 0:
         raise ConfigError("--fencepost-max-time must be a positive number of seconds")
     return seconds or math.inf
+
+
+def _max_memory(config: pytest.Config) -> float:
+    size: str | None = config.getoption("fencepost_max_memory")
+    if size is None:
+        return allowed_memory() / 2  # the other half is for the tests, the examiners and PostgreSQL
+    match = re.fullmatch(r"(\d*\.?\d+) ?([MG])(?:I?B?)", size.strip().upper())
+    if not match or not float(match[1]):
+        raise ConfigError(f"invalid --fencepost-max-memory {size!r}; expected a positive size such as 800M or 1.5G")
+    return float(match[1]) * _BYTES_PER_UNIT[match[2]]
 
 
 def _arguments_for_rerun(config: pytest.Config) -> Iterator[str]:

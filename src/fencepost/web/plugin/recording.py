@@ -112,7 +112,7 @@ class RecordingHooks:
             recorder.results.attribute_to(recorder.test)
             service.ask(recorder.results)
             recorder.results = Results()
-        if candidates:
+        if candidates or readers or refusals:
             self._wait_for_room()
 
     @contextlib.contextmanager

@@ -21,6 +21,7 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import parse_settings
 from fencepost.web.data.results import Results
+from fencepost.web.data.shards import Shard
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.execution.replayer import Workspace
 from fencepost.web.plugin.configuration import command_for, options_of, report_options_of, scope_of
@@ -84,7 +85,7 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
     plugin = test.config.pluginmanager.get_plugin(PLUGIN_NAME)
     assert isinstance(plugin, RegressionTests)  # it has run the original
     try:
-        options = options_of(test.config)
+        options = replace(options_of(test.config), shard=Shard())  # like any other test, it runs whole in each shard
         own_settings = parse_settings(f"{name}={value!r}" for name, value in marked.settings.items())
         workspace = plugin.workspace(replace(options, settings={**options.settings, **own_settings}))
     except ConfigError as error:

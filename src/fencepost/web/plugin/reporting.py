@@ -135,7 +135,7 @@ class ReportingHooks:
         return write_results(report)
 
     def _unmatched(self, results: Results) -> list[str]:
-        known = {*results.endpoints, *results.excluded}
+        known = results.known_endpoints
         unmatched = self._options.endpoints.unmatched(known)
         for path in self._options.functions:
             if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:

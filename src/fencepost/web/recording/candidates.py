@@ -6,8 +6,6 @@ from dataclasses import dataclass, field, replace
 from itertools import combinations
 from typing import NamedTuple, Self
 
-import psutil
-
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import (
     Features,
@@ -207,5 +205,4 @@ def _job(candidates: Sequence[Candidate], features: Features) -> Job:
         followers=[follower.recording for follower in candidates[0].followers if is_examined],
         features=features,
         is_set_up=any(candidate.is_set_up for candidate in candidates),
-        memory_bytes=psutil.Process().memory_info().rss,  # the forks of one test share most of theirs
     )

@@ -398,6 +398,7 @@ class Recorder:
                 code=outcome.code,
                 used_tables=trace.used_tables,
                 redis_keys=trace.redis_keys,
+                session=checkpoint.session,
             )
             leader.followers.append(Follower(recording, checkpoint))
         return True
@@ -426,6 +427,8 @@ class Recorder:
             written_tables=trace.written_tables,
             used_tables=trace.used_tables,
             redis_keys=trace.redis_keys,
+            clock=checkpoint.clock,
+            session=checkpoint.session,
         )
         self._readers.append(Follower(recording, checkpoint))
         return True
@@ -455,6 +458,7 @@ class Recorder:
             snapshot=trace.snapshot,
             written_tables=trace.written_tables,
             redis_keys=trace.redis_keys,
+            session=checkpoint.session,
             invariants=tuple(self.invariants),
             writes=frozenset(trace.writes),
             is_discovered=request.discovered is not None,

@@ -9,7 +9,7 @@ import gc
 import signal
 import warnings
 from collections.abc import Mapping
-from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may replace those of `os`
+from posix import _exit, fork, getpgrp, kill, nice, setpgid, setsid, waitpid  # tests may replace those of `os`
 from time import localtime, time  # a mock of `time.time` may return anything
 
 from fencepost.sandbox.descriptors import detach_descriptors, file_positions
@@ -60,6 +60,8 @@ class Checkpoint:
         finally:
             theirs.close()
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        self.session = self._pid
+        """The session to which the checkpoint, its branches and their replays belong."""
 
     def wait_until_detached(self) -> None:
         """Return once the checkpoint holds no lock and no connection of the test, and is no longer its child."""
@@ -143,6 +145,6 @@ def _branch(channel: Channel) -> Channel:
         _, (attached,) = channel.receive_with_attachments()
         if _fork_quietly() == 0:
             channel.close()
-            setsid()
+            setpgid(0, 0)
             return attached
         attached.close()

@@ -50,7 +50,10 @@ class CreateTables:
 
 @dataclass(frozen=True)
 class Prepare:
-    """Points the checkpoint at the copy. It must come once, before the first ``StartReplay``. The reply is None."""
+    """Points the checkpoint at the copy. It must come once, before the first ``StartReplay``.
+
+    The reply is the directory of its copies of files, which the examiner removes in the end.
+    """
 
     setup: ReplaySetup
 

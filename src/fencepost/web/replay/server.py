@@ -164,7 +164,7 @@ class ForkServer:
         gc.enable()  # migrations leave a lot of garbage
         return _attempt("has tables that cannot be created in PostgreSQL", create, message.setup)
 
-    def _prepare(self, setup: ReplaySetup) -> None:
+    def _prepare(self, setup: ReplaySetup) -> str:
         link = self._link
         self._redirect(setup, lambda stack: link.ask(Executing(stack)))
         apply_edits(setup.edits)
@@ -179,6 +179,7 @@ class ForkServer:
         keep_pools_in_memory()
         remember_hashes()
         warmup.load_django_routes()
+        return self._overlay.originals_directory
 
     def _replay(self, message: StartReplay, threads: LostThreads) -> Responded | NotExamined:
         tracker = warmup.LoadTracker()

@@ -44,9 +44,11 @@ def render(report: Report) -> str:
         "not_examined": _reasons(report.coverage.not_examined),
         "partly_examined": _reasons(report.coverage.partly_examined),
         "excluded": sorted(map(one_line, results.excluded)),
+        "shard": _shard(report),
         "changed": _edits(report),
         "invariants": sorted(results.checked_invariants),
         "unfinished": results.unfinished,
+        "omitted_for_memory": sorted(map(one_line, results.omissions)),
         "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
         "pairs": _pairs(results.pairs),
         "caveats": sorted(map(one_line, results.caveats)),
@@ -61,6 +63,13 @@ def is_report(text: str) -> bool:
     except ValueError:
         return False
     return isinstance(document, dict) and document.keys() >= _KEYS_OF_EVERY_RELEASE
+
+
+def _shard(report: Report) -> dict[str, Any] | None:
+    shard = report.options.effort.shard
+    if shard.is_whole:
+        return None
+    return {"number": shard.number, "count": shard.count, "elsewhere": sorted(map(one_line, report.results.elsewhere))}
 
 
 def _finding(report: Report, finding: Finding) -> dict[str, Any]:

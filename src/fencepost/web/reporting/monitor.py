@@ -28,13 +28,13 @@ class Monitor:
 
     def __init__(self, path: str, display: Display | None, report_on: Callable[[Results], Report]) -> None:
         self.results = Results()
-        """The latest results. They are kept even if the service dies."""
+        """The results as of the latest finding. They are kept even if the service dies."""
         self._path = path
         self._display = display
         self._report_on = report_on
         self._started = self._last_look = time.monotonic()
         self._next_log_line_s = FIRST_LOG_LINE_S
-        self._stages = 0
+        self._revision = 0
         self._found = ""
         self._terminal = threading.RLock()
 
@@ -82,11 +82,11 @@ class Monitor:
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:  # Ctrl-C could leave an old one unusable
                 status: BacklogStatus = service.ask(question)
-                results = service.ask(Collect()) if status.stages != self._stages else None
+                results = service.ask(Collect()) if status.revision != self._revision else None
         except (EOFError, OSError):
             return None
         if results is not None:
-            self._stages = status.stages
+            self._revision = status.revision
             self.results = results
             self._announce(self._report_on(results))
         return None if status.may_go_on else status

@@ -150,6 +150,11 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
     results = report.results
     if report.options.revision is not None:
         yield "changed", _describe_edits(report)
+    if not (shard := report.options.effort.shard).is_whole:
+        yield (
+            "shard",
+            f"{shard}; the other shards have {counted(len(results.elsewhere), 'endpoint')} and their own pairs",
+        )
     if results.excluded:
         names = abridged(sorted(results.excluded), verbose=report.options.verbose)
         yield "excluded", f"{counted(len(results.excluded), 'endpoint')}: {names}"
@@ -162,6 +167,10 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
+    if results.omissions:
+        budget = f"{report.options.max_memory_bytes / 2**20:,.0f} MiB"
+        omitted = abridged(sorted(results.omissions), verbose=report.options.verbose)
+        yield "memory", f"to stay within {budget} (--fencepost-max-memory), the run has left out {omitted}"
 
 
 def _describe_pairs(pairs: Pairs) -> str:

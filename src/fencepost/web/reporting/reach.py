@@ -13,6 +13,7 @@ from fencepost.findings.accepted import Sighting
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult, Results
+from fencepost.web.data.shards import Shard
 from fencepost.web.reporting.causes import hazard_of, names_of
 
 
@@ -60,6 +61,7 @@ class Effort:
     has_pairs: bool = True
     has_all_endpoints: bool = True
     """Whether no endpoint is left out, apart from those that the ini file excludes from every run."""
+    shard: Shard = field(default_factory=Shard)
 
     def includes(self, budget: int) -> bool:
         return Budget.of(self.budget).includes(Budget.of(budget))
@@ -84,8 +86,15 @@ class Reach:
         return self.is_complete and has_all_tests and scope.has_all_requests
 
     @property
+    def has_unknown_gaps(self) -> bool:
+        """Whether the run has left out work that may show any finding, whatever its sighting is."""
+        return bool(self.results.omissions) or not self.effort.shard.is_whole
+
+    @property
     def is_full(self) -> bool:
         """Whether nothing has narrowed the run. That stands in for a sighting which an older release has not stored."""
+        if self.has_unknown_gaps:
+            return False
         effort = self.effort
         return self.has_whole_suite and effort.has_all_endpoints and effort.has_pairs and effort.includes(budget=0)
 
@@ -99,8 +108,7 @@ class Reach:
 
     def has_seen(self, name: str) -> bool:
         """Return whether a test has used an endpoint, even if that was then left out."""
-        results = self.results
-        return any(name in names_of(own) for own in (*results.endpoints, *results.excluded, *results.edits.unaffected))
+        return any(name in names_of(own) for own in (*self.results.known_endpoints, *self.results.edits.unaffected))
 
     def has_repeated(self, test: str, endpoint: str) -> bool:
         """Return whether the requests of a test to an endpoint have had their turn, perhaps under a new name."""
@@ -110,6 +118,8 @@ class Reach:
 
     def has_examined(self, sighting: Sighting) -> bool:
         """Return whether its requests were replayed. Another test of their endpoints may take another branch."""
+        if self.has_unknown_gaps:
+            return False
         if self.results.has_failed_tests and any(map(self.scope.is_gone, sighting.tests)):
             return False  # the test that has failed may be the same one under a new name
         if sighting.is_pair and self._has_missed_pair(sighting):

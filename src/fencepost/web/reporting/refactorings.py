@@ -5,13 +5,16 @@ subject and hazard, and the finding is no worse and affects nothing more.
 
 A second bug must still be new. So an entry vouches for each column at each endpoint only once: at its own place if the
 finding is still there, and otherwise at one other place. That a finding has left its place is known only if the run has
-repeated one of the requests that showed it.
+repeated one of the requests that showed it. A shard may have just the pairs of an endpoint, or just its other races. If
+either finding is that of a pair, a shard therefore knows it only if the old function is gone.
 """
 
+import ast
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 
 from fencepost.findings.accepted import AcceptedFinding, Key, Sighting
-from fencepost.web.data.findings import Finding
+from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.reporting.causes import names_of
 from fencepost.web.reporting.reach import Reach
 
@@ -56,10 +59,25 @@ def _of_same_rank(entry: AcceptedFinding, findings: Sequence[Finding]) -> list[F
 def _may_follow(entry: AcceptedFinding, key: Key, findings: Sequence[Finding], reach: Reach) -> bool:
     if (key.subject, key.hazard) != (entry.key.subject, entry.key.hazard):
         return False
+    has_pair = entry.sighting.is_pair or any(each.scenario is Scenario.PAIR for each in findings)
+    if has_pair and not reach.effort.shard.is_whole and _is_defined(entry.key.place, reach.scope.root):
+        return False
     is_no_worse = all(
         each.symptom.rank >= entry.symptom.rank and each.affects <= set(entry.affects) for each in findings
     )
     return is_no_worse and any(_has_same_origin(entry.sighting, finding, reach) for finding in findings)
+
+
+def _is_defined(place: str, root: Path) -> bool:
+    """Return whether the file of a place such as ``shop/views.py::Cart.add`` still defines each part of that name."""
+    path, _, qualified_name = place.partition("::")
+    try:
+        module = ast.parse((root / path).read_bytes())
+    except (OSError, SyntaxError, ValueError):
+        return False
+    definitions = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+    names = {node.name for node in ast.walk(module) if isinstance(node, definitions)}
+    return all(name in names for name in qualified_name.split(".") if name.isidentifier())
 
 
 def _has_same_origin(sighting: Sighting, finding: Finding, reach: Reach) -> bool:

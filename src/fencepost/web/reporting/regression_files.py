@@ -78,7 +78,7 @@ def regression_files(
 
 def _has_all_findings(results: Results, name: str) -> bool:
     """Return whether the results have all that an examination of an endpoint finds. If not, nothing counts as new."""
-    endpoint = results.endpoints.get(name)
+    endpoint = None if name in results.elsewhere else results.endpoints.get(name)
     if endpoint is None or not endpoint.examined_requests or endpoint.dismissals[Rule.SAFE_CALLER]:
         return False
     if any(finding.rule is Rule.CALLER and name in finding.endpoints for finding in results.findings):

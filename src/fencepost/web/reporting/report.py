@@ -1,5 +1,6 @@
 """Everything that the reports say about a run."""
 
+import math
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -57,6 +58,7 @@ class ReportOptions:
     effort: Effort = field(default_factory=Effort)
     functions: Sequence[str] = ()
     """The value of ``fencepost_functions``."""
+    max_memory_bytes: float = math.inf
     revision: str | None = None
     """The value of ``--fencepost-changed``."""
 

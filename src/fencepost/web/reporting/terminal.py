@@ -178,9 +178,10 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     lines = row("examined", coverage.endpoints_phrase)
     for label, text in (*rows_on_choices(report), *_rows_on_depth(report)):
         lines += row(label, text)
-    if coverage.examined:
+    has_results = coverage.examined or report.results.pairs.raced  # a shard may have only pairs
+    if has_results:
         lines += row("found", describe_found(report), styles.BAD if report.failing else "")
-    if coverage.examined and not report.errors:
+    if has_results and not report.errors:
         hint = "" if options.verbose else f" (or {options.command.verbose_flag}) has details"
         lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME) + hint))
     if report.update:

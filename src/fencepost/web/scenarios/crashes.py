@@ -116,7 +116,8 @@ def _retry(
     testbed = crashed.testbed
     retry = replace(crashing, crashes_after=None)
     recording = crashing.replayer.recording
-    runs = CrashRuns(recording=recording, once=once, twice=twice, crashed=crashed, retried=testbed.run(crashing, retry))
+    retried = testbed.run(crashing, retry, may_resume=True)
+    runs = CrashRuns(recording=recording, once=once, twice=twice, crashed=crashed, retried=retried)
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment
@@ -129,7 +130,7 @@ def _retry(
         later = replace(retry, delay_s=LEASE_S)
         if testbed.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
             retry = later
-            runs = replace(runs, retried=testbed.run(crashing, retry))
+            runs = replace(runs, retried=testbed.run(crashing, retry, may_resume=True))
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment

@@ -62,7 +62,7 @@ class Incident:
 
     def run(self, *later: ActorPart) -> RequestRun:
         """Return a run of the race or the crash, and then of any later request."""
-        return self.testbed.run(*self.parts, *later, schedule=self.schedule)
+        return self.testbed.run(*self.parts, *later, schedule=self.schedule, may_resume=bool(later))
 
     def failure_of(self, follower: ActorPart) -> FollowerFailure | None:
         """Return the harm that a follower shows, if any."""
@@ -76,7 +76,7 @@ class Incident:
 
         references = []
         for parts in self.correct:
-            reference = self.testbed.run(*parts, follower)
+            reference = self.testbed.run(*parts, follower, may_resume=True)
             usual = _last_response(reference)
             amounts = unexplained(amounts, amounts_in(usual))
             may_have_failed &= response.outline != usual.outline
@@ -104,7 +104,7 @@ class Incident:
         for parts in self.correct:
             if repaired != self._in_wrong_cells(testbed.run(*parts)):
                 continue
-            reference = testbed.run(*parts, later)
+            reference = testbed.run(*parts, later, may_resume=True)
             testbed.learn(reference, testbed.run_anew(*parts, later))  # it may store random values
             has_same_rows = without_times(run.changes) == without_times(reference.changes)
             has_same_cells = self._in_wrong_cells(run) == self._in_wrong_cells(reference)
@@ -130,7 +130,9 @@ class Incident:
 
     def _confirmed(self, amounts: Amounts, follower: ActorPart, reference: RequestRun) -> WrongAmount | None:
         expected = amounts_in(_last_response(reference))
-        again = amounts_in(_last_response(self.run(replace(follower, delay_s=LATER_CLOCK_S))))
+        # The amount may be a random one that the incident has stored, so that must run again, too.
+        whole = self.testbed.run(*self.parts, replace(follower, delay_s=LATER_CLOCK_S), schedule=self.schedule)
+        again = amounts_in(_last_response(whole))
         for name, amount in amounts.items():
             if name in expected and again.get(name) == amount:
                 return WrongAmount(name, str(amount.value), str(expected[name].value))

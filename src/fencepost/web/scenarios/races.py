@@ -292,10 +292,10 @@ class RequestRace:
         if race.harm.is_damage and all(change.is_quantity for change in wrong):
             return race  # it is an error in any case, and the wrong number describes it best
         first, second = self._parts
-        afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)
+        afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule, may_resume=True)
         if not is_broken(afterwards, race.baseline.serial):
             return race
-        references = [self.testbed.run(first, second, first)]
+        references = [self.testbed.run(first, second, first, may_resume=True)]
         if not self._is_symmetric:
             references.append(self.testbed.run(second, first, first))
         is_valid = any(race.baseline.answers[0].is_given_by(each.results[-1]) for each in references)

@@ -14,17 +14,20 @@ Invariants
   are more of them than the pool would keep.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
 - The trials of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
-- Which jobs are examined, and how, depends on no timing and no size in memory, unless the user's time runs out.
-- From then on, nobody waits. A full backlog drops its least urgent job instead, and the results list what is left.
+- Which jobs are chosen depends on no timing and no size in memory. ``memory.py`` says what a lack of memory does.
+- Once the user's time has run out, nobody waits. A full backlog drops its least urgent job instead, and the results
+  list what is left.
 """
 
 import contextlib
+import math
 import threading
 import time
 from collections import defaultdict, deque
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
+from typing import NamedTuple
 
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.footprints import Footprint
@@ -36,6 +39,7 @@ from fencepost.web.data.jobs import (
     IsWanted,
     Job,
     JobState,
+    OpenNote,
     Review,
     features_of_pair,
     features_of_rivalry,
@@ -48,13 +52,15 @@ from fencepost.web.replay.checkpoint import branch_of, keep_branching
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.fixes import FixSearch
+from fencepost.web.service.memory import Pressure, Reading
 from fencepost.web.service.pool import POOL_SIZE, Choice, Member, Pool
 from fencepost.web.service.readers import Readers, chosen_notes
+from fencepost.web.service.shares import keep_share
 
 MAX_JOBS = 64
 """The most open jobs. Each has up to four processes with a socket each, which stays well below the usual limits."""
-MAX_MEMORY_BYTES = 4 * 2**30
-"""The most memory for the checkpoints of the open jobs. Two jobs for each examiner are allowed in any case."""
+JOBS_PER_EXAMINER = 6
+"""Enough to keep an examiner busy. More only take memory, unless a limit on the time makes breadth matter."""
 
 PASSED_OVER = "was skipped in favor of a similar request, which then could not be examined"
 NOT_REACHED = "has a request that was not reached before the run ended"
@@ -83,6 +89,10 @@ class OpenJob:
         return bool(self.state.open_notes) and self.review is None
 
     @property
+    def has_begun(self) -> bool:
+        return self.examiner is not None
+
+    @property
     def urgency(self) -> tuple[bool, int, bool, int]:
         """The sort key: the lowest goes first. The only stage of a pair or a partner counts as a second stage.
 
@@ -100,17 +110,28 @@ class OpenJob:
         self.checkpoints = ()
 
 
+class _Holder(NamedTuple):
+    """Something that keeps idle forks, and how to make it close the one that it needs least."""
+
+    idle_forks: int
+    release_one: Callable[[], None]
+
+
 class Backlog:
     """The priority queue of jobs, and their results. It is thread-safe. Jobs and examiners are numbered."""
 
     def __init__(self, options: Options) -> None:
-        self._min_jobs = 2 * options.processes
+        self._options = options
+        self._pressure = Pressure.NONE
+        self._unreviewed: dict[OpenNote, str] = {}
+        """The notes that could not wait for the readers for lack of memory, each with its endpoint."""
         self._wait_budget = _WaitBudget(options.max_time_s)
         self._changed = threading.Condition()
         self._deduplicator = Deduplicator()
         self._open: list[OpenJob] = []
         self._recorded = Results()
         self._closed: dict[int, Results] = {}
+        self._pair_jobs: set[int] = set()
         self._passed_over: defaultdict[str, set[Hashable]] = defaultdict(set)
         """The features of the requests that were left out because others had them, by endpoint."""
         self._pool = Pool(options.max_pairs)
@@ -125,7 +146,11 @@ class Backlog:
         """The pairs of one test that the pool does not know of yet, each with the number of the job before it."""
         self._have_tests_ended = False
         self._numbers = 0
-        self._stages = 0
+        self._revision = 0
+
+    @property
+    def is_short_of_memory(self) -> bool:
+        return self._pressure is not Pressure.NONE
 
     def add_results(self, results: Results) -> None:
         with self._changed:
@@ -149,15 +174,14 @@ class Backlog:
             if job.is_partner and not job.is_other_payload:
                 self._deduplicator.leave_out(job.features)
                 job = replace(job, features=frozenset({("partner", self._numbers)}))
-            if job.is_partner and not (job.joins_pool and self._has_pool):
+            is_needless_partner = job.is_partner and not (job.joins_pool and self._has_pool)
+            if is_needless_partner or self._is_pair_of_other_shard(job):
                 for checkpoint in checkpoints:
                     checkpoint.close()
                 return
             if job.joins_pool and checkpoints:
                 own, *checkpoints = checkpoints
-                self._add_newcomer(
-                    self._numbers + 1, Member(job.requests[0], own, job.memory_bytes, job.is_other_payload)
-                )
+                self._add_newcomer(self._numbers + 1, Member(job.requests[0], own, job.is_other_payload))
             self._open_job(job, checkpoints)
             self._update()
 
@@ -169,7 +193,7 @@ class Backlog:
         """Let a refused request join the pool in its turn. It needs no job, since it leaves no footprint."""
         with self._changed:
             self._numbers += 1
-            member = Member(recording, checkpoint, memory_bytes=0, is_other_payload=True, footprint=Footprint())
+            member = Member(recording, checkpoint, is_other_payload=True, footprint=Footprint())
             self._add_newcomer(self._numbers, member)
             self._update()
 
@@ -187,6 +211,8 @@ class Backlog:
         with self._changed:
             while not (ready := [each for each in self._working if self._is_ready(each, examiner)]):
                 self._changed.wait()
+            if self.is_short_of_memory:  # a job grows when it begins, and frees its forks when it ends
+                ready = [each for each in ready if each.has_begun] or ready
             chosen = min(ready, key=lambda each: (not each.is_dropped, each.urgency))
             assert chosen.examiner in (None, examiner), "a job stays with the examiner that has begun it"
             chosen.examiner = examiner
@@ -198,20 +224,23 @@ class Backlog:
     def put_back(self, taken: OpenJob, state: JobState) -> None:
         with self._changed:
             taken.is_running = False
+            if state.results.findings != taken.state.results.findings:
+                self._revision += 1
             taken.state = state
             if not taken.stages:
                 self._deduplicator.settle(taken.number, taken.job.features, is_examined=state.is_examined)
                 if taken.number in self._newcomers:
                     self._newcomers[taken.number].footprint = state.footprint
             taken.stages += 1
-            self._stages += 1
             if state.is_finished or taken.is_dropped:
                 self._close(taken)
             self._update()
 
     def wait(self, request: Await) -> BacklogStatus:
         def is_reached() -> bool:
-            return not self._is_full(self._working) if request.goal is Goal.ROOM else not self._open
+            if request.goal is Goal.ROOM:
+                return len(self._working) < self._capacity and not self._must_release_fork()
+            return not self._open
 
         with self._changed:
             if not is_reached():
@@ -220,12 +249,26 @@ class Backlog:
             jobs = [each for each in self._open if each.stages or self._need_for(each) is Need.NEEDED]
             return BacklogStatus(
                 may_go_on=is_reached() or self._wait_budget.has_run_out,
-                stages=self._stages,
+                revision=self._revision,
                 jobs=len(self._closed) + len(jobs),
                 begun=len(self._closed) + sum(each.stages > 0 for each in jobs),
                 finished=len(self._closed),
                 fixing=self._fix_search.progress if self._fix_search else None,
             )
+
+    def adapt_to_memory(self, measure: Callable[[], Reading]) -> None:
+        """Measure the forks, act on the result, and return when the next measurement is due."""
+        with self._changed:
+            had_to_release = self._must_release_fork()  # if not, the reading may include a job that ends meanwhile
+        reading = measure()
+        with self._changed:
+            self._pressure = reading.pressure
+            self._needs_partners |= self.is_short_of_memory  # only in the pool can they be released
+            if had_to_release and self._must_release_fork():
+                _, release_one = max(self._holders, key=lambda holder: holder.idle_forks)
+                release_one()
+            self._update()
+            self._changed.wait_for(self._must_release_fork, reading.pause_s)
 
     def results(self) -> Results:
         with self._changed:
@@ -241,7 +284,9 @@ class Backlog:
                     results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
                 if features & self._deduplicator.left_out:
                     _count_as_unaffected(name, results)
+            results.omissions.update(self._omissions())
             leave_to_callers(results)
+            keep_share(results, self._options.shard, [by_job[number] for number in self._pair_jobs & by_job.keys()])
             if self._fix_search:
                 results.fixes = self._fix_search.fixes
             return results
@@ -251,6 +296,50 @@ class Backlog:
         jobs = [each for each in self._open if not each.awaits_readers]
         return jobs if self._needs_partners else [each for each in jobs if not each.job.is_partner]
 
+    @property
+    def _awaiting_readers(self) -> list[OpenJob]:
+        return [each for each in self._open if each.awaits_readers]
+
+    @property
+    def _capacity(self) -> int:
+        """The number of working jobs at which the backlog is full."""
+        examiners = self._options.processes
+        if self._pressure is Pressure.EXCEEDED:
+            return 1
+        if self._pressure is Pressure.TIGHT:
+            return examiners
+        has_time_limit = math.isfinite(self._options.max_time_s)
+        wanted = MAX_JOBS if has_time_limit else min(MAX_JOBS, JOBS_PER_EXAMINER * examiners)
+        return max(wanted, 2 * examiners)
+
+    @property
+    def _holders(self) -> list[_Holder]:
+        holders = [
+            _Holder(each.idle_forks, each.release_one) for each in (self._pool, self._readers, self._fix_search) if each
+        ]
+        return [*holders, _Holder(len(self._awaiting_readers), self._give_up_review)]
+
+    def _must_release_fork(self) -> bool:
+        """Return whether memory is short, and waiting for jobs cannot help. After the tests, no idle fork grows."""
+        if self._have_tests_ended or not self.is_short_of_memory:
+            return False
+        may_wait = bool(self._working) and not self._wait_budget.has_run_out
+        return not may_wait and any(holder.idle_forks for holder in self._holders)
+
+    def _give_up_review(self) -> None:
+        """Let the job with the least promising notes end without readers."""
+        open_job = max(self._awaiting_readers, key=lambda each: min(each.state.open_notes))
+        self._unreviewed |= dict.fromkeys(open_job.state.open_notes, open_job.job.endpoint)
+        open_job.review = Review()
+
+    def _omissions(self) -> Iterator[str]:
+        for endpoint in self._readers.missed:
+            yield f"the reader {endpoint}"
+        for endpoint in self._unreviewed.values():
+            yield f"the readers for a note at {endpoint}"
+        for endpoint in self._fix_search.released if self._fix_search else ():
+            yield f"the trials of fixes at {endpoint}"
+
     def _add_newcomer(self, number: int, member: Member) -> None:
         self._newcomers[number] = member
         is_overfull = len(self._newcomers) > POOL_SIZE
@@ -259,6 +348,8 @@ class Backlog:
     def _open_job(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         self._numbers += 1
         self._deduplicator.add(self._numbers, job.features)
+        if job.is_pair:
+            self._pair_jobs.add(self._numbers)
         spares = checkpoints if self._fix_search and not job.trial else ()
         for spare in spares:
             keep_branching(spare)
@@ -311,17 +402,23 @@ class Backlog:
             features=rivalry or frozenset({("from the pool", features_of_pair(*requests))}),
             is_from_pool=True,
             is_rivalry=rivalry is not None,
-            memory_bytes=sum(member.memory_bytes for member in members),
         )
-        if job.is_partner:
+        if job.is_partner or self._is_pair_of_other_shard(job):
             self._deduplicator.leave_out(job.features)
+        elif any(member.is_released for member in members):
+            self._deduplicator.leave_out(job.features)
+            self._recorded.omissions.add(f"the pair {' with '.join(request.endpoint for request in requests)}")
         else:
             self._open_job(job, [branch_of(member.checkpoint) for member in members])
 
+    def _is_pair_of_other_shard(self, job: Job) -> bool:
+        return job.is_pair and not self._options.shard.owns(*job.pair)
+
     def _plan_reviews(self) -> None:
         """Let the jobs go on whose notes are left out, and the others once no reader and no note can come any more."""
-        waiting = [each for each in self._open if each.awaits_readers]
-        chosen = chosen_notes(note for each in waiting for note in each.state.open_notes)
+        waiting = self._awaiting_readers
+        chosen = chosen_notes([*self._unreviewed, *(note for each in waiting for note in each.state.open_notes)])
+        self._unreviewed = {note: endpoint for note, endpoint in self._unreviewed.items() if note in chosen}
         is_final = self._have_tests_ended and not self._working
         for open_job in waiting:
             notes = [note for note in open_job.state.open_notes if note in chosen]
@@ -337,17 +434,15 @@ class Backlog:
         return self._deduplicator.need_for(open_job.number, open_job.job.features)
 
     def _is_ready(self, open_job: OpenJob, examiner: int) -> bool:
-        if open_job.examiner is None:
-            return self._need_for(open_job) is Need.NEEDED
-        return open_job.examiner == examiner and not open_job.is_running
-
-    def _is_full(self, jobs: Sequence[OpenJob]) -> bool:
-        is_large = len(jobs) >= MAX_JOBS or sum(each.job.memory_bytes for each in jobs) >= MAX_MEMORY_BYTES
-        return is_large and len(jobs) >= self._min_jobs
+        if open_job.has_begun:
+            return open_job.examiner == examiner and not open_job.is_running
+        if self._pressure is Pressure.EXCEEDED and any(each.has_begun for each in self._working):
+            return False
+        return self._need_for(open_job) is Need.NEEDED
 
     def _remove_redundant(self) -> None:
         for open_job in list(self._open):
-            if open_job.examiner is None and self._need_for(open_job) is Need.REDUNDANT:
+            if not open_job.has_begun and self._need_for(open_job) is Need.REDUNDANT:
                 self._remove(open_job)
                 if not (open_job.job.is_pair or open_job.job.is_survey):
                     self._passed_over[open_job.job.endpoint] |= open_job.job.features
@@ -357,11 +452,12 @@ class Backlog:
 
         The examiner of a job that has begun must be told, so that job is closed when it is put back.
         """
-        while self._is_full(kept := [each for each in self._working if not each.is_dropped]):
+        capacity = max(self._capacity, 2 * self._options.processes)  # a job that is running cannot be dropped
+        while len(kept := [each for each in self._working if not each.is_dropped]) >= capacity:
             idle = [each for each in kept if not each.is_running]
             dropped = max(idle, key=lambda each: (self._need_for(each) is Need.STANDING_BY, each.urgency))
             dropped.is_dropped = True
-            if dropped.examiner is None:
+            if not dropped.has_begun:
                 self._close(dropped)
                 self._deduplicator.withdraw(dropped.number, dropped.job.features)
 

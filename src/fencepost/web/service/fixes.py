@@ -83,9 +83,20 @@ class FixSearch:
     def __init__(self) -> None:
         self.fixes = Fixes()
         self.progress: FixProgress | None = None
+        self.released: set[str] = set()
+        """The endpoints of the jobs that were given up for lack of memory."""
         self._cases: list[_Case] = []
         self._trials: _Trials[None] | None = None
         self._ended: dict[Features, JobState] = {}
+
+    @property
+    def idle_forks(self) -> int:
+        return sum(len(case.checkpoints) for case in self._cases)
+
+    def release_one(self) -> None:
+        case = next(case for case in reversed(self._cases) if case.checkpoints)
+        self.released.update(case.job.pair)
+        case.release()
 
     def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
         """Take over the checkpoints of a job, or take note of the result of a trial."""

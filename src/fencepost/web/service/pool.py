@@ -59,11 +59,11 @@ class Member:
     recording: RecordedUnit
     checkpoint: Channel
     """The channel to the checkpoint itself, from which each pair gets a new branch."""
-    memory_bytes: int
-    """The size for ``Job.memory_bytes``. It may make the tests wait, but has no part in any choice."""
     is_other_payload: bool
     footprint: Footprint | None = None
     """Its footprint, once a replay has run."""
+    is_released: bool = False
+    """Whether its checkpoint was closed for lack of memory. Its pairs are still chosen, but cannot be raced."""
 
 
 class _Entry(NamedTuple):
@@ -105,6 +105,17 @@ class Pool:
     @property
     def left_out(self) -> set[Pair]:
         return self._seen - self._taken
+
+    @property
+    def idle_forks(self) -> int:
+        return sum(not member.is_released for member in self._members)
+
+    def release_one(self) -> None:
+        """Close the oldest checkpoint among those that the fewest of the best pairs need."""
+        uses = Counter(member for choice, _ in self._best() for member in choice)
+        member = min((each for each in self._members if not each.is_released), key=lambda each: uses[each])
+        member.is_released = True
+        member.checkpoint.close()
 
     def exclude(self, pair: Pair) -> None:
         """Never choose this pair. It is of one test, and is raced whatever the budget is."""

@@ -36,7 +36,19 @@ class Readers:
     """At most one reader for each endpoint, chosen so that they use as many tables as possible."""
 
     def __init__(self) -> None:
+        self.missed: set[str] = set()
+        """The endpoints that a review would have asked, if they had not been released."""
         self._kept: dict[str, _Reader] = {}
+        self._released: set[str] = set()
+
+    @property
+    def idle_forks(self) -> int:
+        return len(self._kept.keys() - self._released)
+
+    def release_one(self) -> None:
+        endpoint = self._most_redundant(self._kept.keys() - self._released)
+        self._released.add(endpoint)
+        self._kept[endpoint].checkpoint.close()
 
     def add(self, recording: RecordedUnit, checkpoint: Channel) -> None:
         """Keep a reader or close its checkpoint. At one endpoint, the one stays that has found most to read."""
@@ -47,11 +59,16 @@ class Readers:
                 return
             known.checkpoint.close()
         self._kept[endpoint] = _Reader(recording, checkpoint)
+        self._released.discard(endpoint)
         if len(self._kept) > MAX_READERS:
-            self._kept.pop(self._most_redundant()).checkpoint.close()
+            self._kept.pop(self._most_redundant(self._kept)).checkpoint.close()
 
     def review_of(self, notes: Iterable[OpenNote], request: RecordedUnit) -> Review:
-        endpoints = {note: self._best_for(note, request) for note in notes}
+        endpoints = {}
+        for note in notes:
+            best = self._best_for(note, request)
+            endpoints[note] = [endpoint for endpoint in best if endpoint not in self._released]
+            self.missed |= self._released.intersection(best)
         needed = sorted({endpoint for each in endpoints.values() for endpoint in each})
         return Review([self._kept[endpoint].recording for endpoint in needed], endpoints)
 
@@ -70,9 +87,9 @@ class Readers:
         suitable.sort(key=lambda each: (bool(each.written_tables), -len(each.used_among(tables)), each.endpoint))
         return [reader.endpoint for reader in suitable[:READERS_PER_NOTE]]
 
-    def _most_redundant(self) -> str:
+    def _most_redundant(self, endpoints: Iterable[str]) -> str:
         """Return the endpoint whose rarest table has the most readers. One that writes goes before all others."""
-        readers = [each.recording for each in self._kept.values()]
+        readers = [self._kept[endpoint].recording for endpoint in endpoints]
         counts = Counter(table for reader in readers for table in reader.used_tables)
 
         def redundancy(reader: RecordedUnit) -> tuple[bool, int, str]:

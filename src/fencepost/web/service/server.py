@@ -26,6 +26,7 @@ from fencepost.web.data.jobs import (
     Advance,
     Await,
     Collect,
+    FreeMemory,
     IsKnown,
     IsWanted,
     Job,
@@ -41,6 +42,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.replay.limits import NICENESS
 from fencepost.web.service.backlog import Backlog, OpenJob
 from fencepost.web.service.launcher import start_module
+from fencepost.web.service.memory import Meter, Reading
 
 EXAMINER_DIED = "was being examined by a process that has died"
 
@@ -52,7 +54,11 @@ class Service:
         self._directory = directory
         self._options = options
         self._backlog = Backlog(options)
+        self._meter = Meter(options)
         self._examiners: list[subprocess.Popen[bytes]] = []
+        self._idle_examiners: dict[int, Channel | None] = {}
+        """The channels to the examiners that are between two stages."""
+        self._idle_lock = threading.Lock()
         self._server: Server | None = None
         self._is_stopping = False
         self._lock = threading.Lock()
@@ -62,6 +68,7 @@ class Service:
         for number in range(self._options.processes):
             threading.Thread(target=self._feed_examiner, args=(number,), daemon=True).start()
         threading.Thread(target=self._accept_clients, args=(listener,), daemon=True).start()
+        threading.Thread(target=self._watch_memory, daemon=True).start()
         try:
             yield
         finally:
@@ -84,10 +91,13 @@ class Service:
             case IsKnown():
                 return self._backlog.is_known(message.features)
             case Job():
+                self._meter.add(*message.requests, *message.followers)
                 self._backlog.add(message, checkpoints)
             case OfferReader():
+                self._meter.add(message.recording)
                 self._backlog.add_reader(message.recording, checkpoints[0])
             case OfferRefusal():
+                self._meter.add(message.recording)
                 self._backlog.add_refusal(message.recording, checkpoints[0])
             case Results():
                 self._backlog.add_results(message)
@@ -99,10 +109,27 @@ class Service:
                 return self._backlog.results()
         return None
 
+    def _watch_memory(self) -> None:
+        def measure() -> Reading:
+            self._free_memory_if_short()
+            return self._meter.read()
+
+        while True:
+            self._backlog.adapt_to_memory(measure)
+
+    def _free_memory_if_short(self) -> None:
+        if not self._backlog.is_short_of_memory:
+            return
+        with self._idle_lock:
+            for examiner in filter(None, self._idle_examiners.values()):
+                with contextlib.suppress(EOFError, OSError):  # its next job finds out that it has died
+                    examiner.ask(FreeMemory())
+
     def _feed_examiner(self, number: int) -> None:
-        examiner = None
         while True:
             taken = self._backlog.take(number)
+            with self._idle_lock:
+                examiner = self._idle_examiners.pop(number, None)
             try:
                 examiner = examiner or self._start_examiner()
                 state = _next_stage(examiner, taken)
@@ -116,6 +143,9 @@ class Service:
             except Exception as error:  # noqa: BLE001 - pytest would wait for this job forever
                 state = _failure(taken, InternalFailure.of(error))
             taken.close_checkpoints()
+            with self._idle_lock:
+                self._idle_examiners[number] = examiner
+            self._free_memory_if_short()
             self._backlog.put_back(taken, state)
 
     def _start_examiner(self) -> Channel:

@@ -6,6 +6,7 @@ import posix
 import stat
 import tempfile
 from enum import Enum, auto
+from pathlib import Path
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY
 from fencepost.program.host_files import KERNEL_DIRECTORIES, path_of_descriptor
@@ -31,6 +32,11 @@ def execution_directory(scratch: str) -> str:
     return f"{scratch}/execution"
 
 
+def has_changes(scratch: str) -> bool:
+    """Return whether the replays of an execution have left more than the empty directories of ``Overlay.begin``."""
+    return any(entry.is_file() or any(entry.iterdir()) for entry in Path(execution_directory(scratch)).glob("*"))
+
+
 class Overlay:
     """The view of the file system that the replays of one checkpoint have.
 
@@ -40,7 +46,8 @@ class Overlay:
     def __init__(self, scratch: str) -> None:
         self.is_active = False
         self._scratch = scratch
-        self._originals = Originals(f"{scratch}/originals-{posix.urandom(8).hex()}")
+        self.originals_directory = f"{scratch}/originals-{posix.urandom(8).hex()}"
+        self._originals = Originals(self.originals_directory)
         self._originals.create()
         self._changes = Changes(execution_directory(scratch), self._originals)
 

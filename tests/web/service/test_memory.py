@@ -1,0 +1,137 @@
+"""A small budget of memory first makes a run slower, and then makes it say what it has left out."""
+
+import random
+from unittest import mock
+
+import pytest
+
+from fencepost.web.data.footprints import Footprint
+from fencepost.web.data.jobs import Goal, JobState
+from fencepost.web.data.options import Options
+from fencepost.web.service import pool as pools
+from fencepost.web.service.backlog import Backlog
+from fencepost.web.service.memory import Pressure, Reading
+from tests.web.service.test_backlog import advance, drain, is_reached, note_of, offer, reviews_of, submit
+
+
+def measure(backlog, *pressures):
+    for pressure in pressures:
+        backlog.adapt_to_memory(mock.Mock(return_value=Reading(pressure, pause_s=0)))
+
+
+def release_one_fork(backlog):
+    measure(backlog, Pressure.TIGHT, Pressure.TIGHT, Pressure.NONE)
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(("pressure", "jobs"), [(Pressure.TIGHT, 3), (Pressure.EXCEEDED, 1)])
+def test_the_tests_wait_sooner_near_the_budget(pressure, jobs):
+    backlog = Backlog(Options(processes=3))
+    measure(backlog, pressure)
+    for number in range(jobs):
+        assert is_reached(backlog, Goal.ROOM)
+        submit(backlog, str(number))
+    assert not is_reached(backlog, Goal.ROOM)
+
+
+@pytest.mark.unit
+def test_near_the_budget_a_job_ends_before_the_next_begins():
+    backlog = Backlog(Options())
+    submit(backlog, "a")
+    submit(backlog, "b")
+    measure(backlog, Pressure.TIGHT)
+    assert drain(backlog, stages=2) == ["a", "a", "b", "b"]
+
+
+@pytest.mark.unit
+def test_no_fork_is_released_while_waiting_for_a_job_may_help():
+    backlog = Backlog(Options())
+    reader = offer(backlog, "reader", "a")
+    submit(backlog, "a")
+    measure(backlog, Pressure.EXCEEDED, Pressure.EXCEEDED)
+
+    def measure_while_the_job_ends():
+        advance(backlog)
+        return Reading(Pressure.EXCEEDED, pause_s=0)
+
+    backlog.adapt_to_memory(measure_while_the_job_ends)
+    assert not reader.close.called
+    assert not is_reached(backlog, Goal.ROOM)
+    measure(backlog, Pressure.EXCEEDED)
+    assert reader.close.called
+    assert is_reached(backlog, Goal.ROOM)
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(("endpoint", "omissions"), [("a", {"the reader GET /a"}), ("b", set())])
+def test_a_released_reader_is_reported_only_if_a_note_needs_it(endpoint, omissions):
+    backlog = Backlog(Options())
+    offer(backlog, "GET /a", "a")
+    release_one_fork(backlog)
+    submit(backlog, endpoint)
+    backlog.note_end_of_tests()
+    assert reviews_of(backlog) == {endpoint: []}
+    assert backlog.results().omissions == omissions
+
+
+@pytest.mark.unit
+def test_a_note_that_cannot_wait_for_readers_is_reported():
+    backlog = Backlog(Options())
+    submit(backlog, "a")
+    backlog.put_back(backlog.take(0), JobState(is_examined=True, open_notes=[note_of("a")]))
+    release_one_fork(backlog)
+    assert reviews_of(backlog) == {"a": []}
+    assert backlog.results().omissions == {"the readers for a note at a"}
+
+
+def run_suite(seed, options, after_test=lambda _backlog: None):
+    """Submit requests with random footprints, and return the pairs that are raced, and the results."""
+    rng = random.Random(seed)
+    backlog = Backlog(options)
+    pairs = []
+
+    def finish_jobs():
+        while not is_reached(backlog, Goal.END):
+            taken = backlog.take(0)
+            footprint = None
+            if taken.job.is_pair:
+                pairs.append(" with ".join(request.endpoint for request in taken.job.requests))
+            else:
+                tables = rng.sample("abcdef", 2)
+                footprint = Footprint(read=frozenset(tables), changed=frozenset((table, "x") for table in tables))
+            backlog.put_back(taken, JobState(is_examined=True, is_finished=True, footprint=footprint))
+
+    with mock.patch.object(pools, "MAX_MEMBERS", 6):
+        for number in range(16):
+            submit(backlog, str(number), checkpoints=[mock.Mock()])
+            finish_jobs()
+            after_test(backlog)
+        backlog.note_end_of_tests()
+        finish_jobs()
+    return pairs, backlog.results()
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize("seed", range(20))
+def test_each_pair_of_a_large_budget_is_raced_or_reported_and_no_other_is_raced(seed):
+    rng = random.Random(seed)
+    expected, _ = run_suite(seed, Options())
+    raced, results = run_suite(seed, Options(), lambda backlog: rng.random() < 0.8 and release_one_fork(backlog))
+    assert results.omissions
+    assert sorted([*raced, *(each.removeprefix("the pair ") for each in results.omissions)]) == sorted(expected)
+
+
+@pytest.mark.integration
+def test_a_budget_that_holds_no_fork_still_examines_each_endpoint_and_says_what_is_left_out(project):
+    outcome = project("django_pairs").run("--fencepost-max-memory=1M", "--fencepost-processes=1")
+    assert outcome.examined == outcome.report["endpoints"].keys()
+    assert any(each.startswith("the pair POST") for each in outcome.report["omitted_for_memory"])
+    assert "memory:   to stay within 1 MiB (--fencepost-max-memory), the run has left out" in outcome.summary
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("size", ["2", "0G"])
+def test_a_size_needs_a_unit_and_must_be_positive(size, project):
+    outcome = project("flask_counter").run(f"--fencepost-max-memory={size}")
+    assert outcome.exit_status == pytest.ExitCode.USAGE_ERROR
+    assert "expected a positive size such as 800M or 1.5G" in outcome.output
