@@ -286,10 +286,22 @@ def test_a_second_bug_is_no_refactoring(findings, changes):
     ] == [1]
 
 
-@pytest.mark.parametrize(("function", "is_accepted"), [("buy", False), ("purchase", True)])
-def test_a_shard_takes_a_pair_for_a_move_only_if_the_old_function_is_gone(function, is_accepted):
-    Path("shop").mkdir()
-    Path("shop/views.py").write_text(f"def {function}(request): ...")
+@pytest.mark.parametrize(
+    ("directory", "function", "is_accepted"),
+    [
+        (".", "buy", False),
+        (".", "purchase", True),
+        ("src", "buy", False),
+        ("src", "purchase", True),
+        ("unknown", "buy", False),
+    ],
+)
+def test_a_shard_takes_a_pair_for_a_move_only_if_the_old_function_is_gone(
+    directory, function, is_accepted, monkeypatch
+):
+    monkeypatch.syspath_prepend(Path.cwd() / "src")
+    Path(directory, "shop").mkdir(parents=True)
+    Path(directory, "shop/views.py").write_text(f"def {function}(request): ...")
     found = moved(scenario=Scenario.PAIR)
     report = report_of(results_of(found), accepting(race()), effort=Effort(shard=Shard(1, 2)))
     assert report.acceptance.accepts(found) == is_accepted

@@ -10,6 +10,7 @@ either finding is that of a pair, a shard therefore knows it only if the old fun
 """
 
 import ast
+import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -60,7 +61,7 @@ def _may_follow(entry: AcceptedFinding, key: Key, findings: Sequence[Finding], r
     if (key.subject, key.hazard) != (entry.key.subject, entry.key.hazard):
         return False
     has_pair = entry.sighting.is_pair or any(each.scenario is Scenario.PAIR for each in findings)
-    if has_pair and not reach.effort.shard.is_whole and _is_defined(entry.key.place, reach.scope.root):
+    if has_pair and not reach.effort.shard.is_whole and not _is_gone(entry.key.place, reach.scope.root):
         return False
     is_no_worse = all(
         each.symptom.rank >= entry.symptom.rank and each.affects <= set(entry.affects) for each in findings
@@ -68,16 +69,20 @@ def _may_follow(entry: AcceptedFinding, key: Key, findings: Sequence[Finding], r
     return is_no_worse and any(_has_same_origin(entry.sighting, finding, reach) for finding in findings)
 
 
-def _is_defined(place: str, root: Path) -> bool:
-    """Return whether the file of a place such as ``shop/views.py::Cart.add`` still defines each part of that name."""
+def _is_gone(place: str, root: Path) -> bool:
+    """Return whether the file of a place such as ``shop/views.py::Cart.add`` is known to lack that function.
+
+    The path may be relative to a directory of imports, such as ``src``. A file that is not found proves nothing.
+    """
     path, _, qualified_name = place.partition("::")
+    candidates = [Path(directory, path) for directory in (str(root), *sys.path)]
     try:
-        module = ast.parse((root / path).read_bytes())
+        module = ast.parse(next(filter(Path.is_file, candidates), root / path).read_bytes())
     except (OSError, SyntaxError, ValueError):
         return False
     definitions = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
     names = {node.name for node in ast.walk(module) if isinstance(node, definitions)}
-    return all(name in names for name in qualified_name.split(".") if name.isidentifier())
+    return any(name not in names for name in qualified_name.split(".") if name.isidentifier())
 
 
 def _has_same_origin(sighting: Sighting, finding: Finding, reach: Reach) -> bool:

@@ -28,7 +28,9 @@ GROWTH_BYTES_PER_S = 100 * 2**20
 PAUSES_PER_MEASUREMENT = 20
 """How many times longer than a measurement the pause after it is, at least. This bounds their share of the CPU."""
 MIN_PAUSE_S = 0.2
+"""Prevents a busy loop while there is hardly anything to measure."""
 MAX_PAUSE_S = 30
+"""A session that has ended must be forgotten before another program gets its id."""
 
 
 class Pressure(Enum):
