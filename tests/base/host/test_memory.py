@@ -29,6 +29,12 @@ def test_the_lowest_limit_applies(membership, files, limit, tmp_path):
     assert allowed_memory(tmp_path) == (limit or psutil.virtual_memory().total)
 
 
+@pytest.mark.unit
+def test_the_machine_is_the_limit_if_the_cgroups_cannot_be_read(tmp_path):
+    (tmp_path / "proc/self/cgroup").mkdir(parents=True)
+    assert allowed_memory(tmp_path) == psutil.virtual_memory().total
+
+
 def test_a_page_that_forks_share_counts_once():
     code = "import os; data = b'x' * 2**27; os.fork(); os.fork(); os.write(1, b'.'); os.read(0, 1)"
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}

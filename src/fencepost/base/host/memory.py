@@ -25,9 +25,12 @@ def allowed_memory(root: Path = Path("/")) -> int:
 
 def _files_with_limits(root: Path) -> Iterator[Path]:
     """Yield the files of this process's cgroup and of its ancestors. A container sees its own cgroup as the top one."""
-    memberships = root / "proc/self/cgroup"
+    try:
+        memberships = (root / "proc/self/cgroup").read_text()
+    except OSError:  # macOS has no such file, and a sandbox may forbid reading it
+        return
     mounts = root / "sys/fs/cgroup"
-    for line in memberships.read_text().splitlines() if memberships.exists() else ():
+    for line in memberships.splitlines():
         _, controllers, path = line.split(":", maxsplit=2)
         own = PurePosixPath(path.lstrip("/"))
         for group in (own, *own.parents):
