@@ -68,7 +68,15 @@ def test_a_time_that_ignores_the_clock_is_a_date():
 def test_the_pause_between_the_tests_of_a_pair_makes_no_date_and_hides_none(pause):
     dates = Dates(CATALOG)
     dates.clocks = {REQUEST_TIME, REQUEST_TIME + pause}
-    readings = [run(REQUEST_TIME), run(REQUEST_TIME + pause)]
-    assert set(names_of(dates, readings)) == {TIME}
-    first, second, extended = names_of(dates, [*readings, run(REQUEST_TIME + pause + 86400)])
+    runs = [run(REQUEST_TIME + later, started=REQUEST_TIME + pause) for later in (0, pause, pause + 86400)]
+    assert set(names_of(dates, runs[:2])) == {TIME}
+    first, second, extended = names_of(dates, runs)
     assert first == second != extended
+
+
+def test_two_clocks_that_are_frozen_a_month_apart_do_not_hide_a_lost_month():
+    month = 30 * 86400
+    dates = Dates(CATALOG)
+    dates.clocks = {REQUEST_TIME, REQUEST_TIME + month}
+    renewed_once, renewed_twice = names_of(dates, [run(REQUEST_TIME + 2 * month), run(REQUEST_TIME + 3 * month)])
+    assert renewed_once != renewed_twice

@@ -13,7 +13,8 @@ more dates, and so cannot cause a false alarm. A column in which two runs of one
 jitter, is compared only by whether it is set.
 
 The requests of a pair have the clocks of their own tests, between which pytest may have waited for minutes. So two
-times are also in one group if just that pause separates them.
+times are also in one group if just that pause separates them. The distance between two clocks that the tests have set
+is no pause: it may well be the 30 days that a race loses.
 """
 
 import contextlib
@@ -36,6 +37,8 @@ MIN_DISTANCE_S = 20
 ROUNDING_S = 1
 """How far two runs of one schedule may disagree, since code may store whole seconds."""
 MINUTE_S = 60
+MAX_WAIT_S = 6 * 60 * MINUTE_S
+"""Longer than a request waits for its examination. A clock that is further from the real time was set by its test."""
 
 _TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
 
@@ -82,7 +85,8 @@ class Dates:
     def add(self, observation: Observation) -> bool:
         """Group the times of a run, and return whether a group is new. Call this before its rows are compared."""
         has_new_group = False
-        pauses = {0, *(one - other for one in self.clocks for other in self.clocks)}
+        real_clocks = [clock for clock in self.clocks if abs(observation.time - clock) < MAX_WAIT_S]
+        pauses = {0, *(one - other for one in real_clocks for other in real_clocks)}
         for column, times in self._written_in(observation).items():
             groups = self._groups[column]
             for time in times:
