@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import NotExamined
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,9 @@ class Replayed:
     obstacle: str = ""
 
 
-def in_replay(function: Callable[[Link], object], reply: Callable[[object], object] = lambda _: None) -> Replayed:
+def in_replay(
+    function: Callable[[ExaminerLink], object], reply: Callable[[object], object] = lambda _: None
+) -> Replayed:
     ours, theirs = Channel.pair()
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about other threads
         pid = os.fork()
@@ -48,8 +50,8 @@ def in_replay(function: Callable[[Link], object], reply: Callable[[object], obje
     return Replayed(messages, message.value)
 
 
-def _run(function: Callable[[Link], object], channel: Channel) -> None:
-    link = Link()
+def _run(function: Callable[[ExaminerLink], object], channel: Channel) -> None:
+    link = ExaminerLink()
     link.connect(channel)
     try:
         link.end(Returned(function(link)))

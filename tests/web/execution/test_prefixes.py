@@ -17,7 +17,7 @@ from fencepost.web.execution import preparation
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.recording.snapshots import take_snapshot
-from fencepost.web.replay.files.overlay import Overlay, Use, has_changes
+from fencepost.web.replay.files.overlay import Overlay, PathUse, has_changes
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey, Crash, Executing, Responded
 from tests.web.replays import in_replay
 
@@ -163,7 +163,7 @@ def test_a_run_is_no_prefix_if_its_rows_are_not_all_that_it_has_left(step, write
     assert part.replayer.replays == 3
 
 
-@pytest.mark.parametrize("use", Use)
+@pytest.mark.parametrize("use", PathUse)
 def test_any_use_of_a_file_but_a_read_is_a_change(use, tmp_path):
     scratch = tmp_path / "scratch"
     scratch.mkdir()
@@ -175,4 +175,4 @@ def test_any_use_of_a_file_but_a_read_is_a_change(use, tmp_path):
         overlay.locate(str(tmp_path / "file"), use)
 
     in_replay(use_file)
-    assert has_changes(str(scratch)) == (use is not Use.READ)
+    assert has_changes(str(scratch)) == (use is not PathUse.READ)

@@ -1,4 +1,4 @@
-"""What the search for fixes concludes from its trials."""
+"""What the search for fixes concludes from its retests."""
 
 from collections import Counter
 from types import SimpleNamespace
@@ -11,8 +11,8 @@ from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.jobs import Job, JobState
 from fencepost.web.data.results import Results
+from fencepost.web.data.retests import Behavior, Conduct
 from fencepost.web.data.rules import Rule
-from fencepost.web.data.trials import Behavior, Conduct
 from fencepost.web.execution.changes import Change, ChangeType
 from fencepost.web.service import fixes
 
@@ -44,16 +44,16 @@ def job(endpoint):
     return Job(requests=[request], features=frozenset())
 
 
-def end_trials(search, batch, result):
-    for trial, (branch,) in batch:
+def end_retests(search, batch, result):
+    for retest, (branch,) in batch:
         branch.close()
-        search.note_end(trial, (), result)
+        search.note_end(retest, (), result)
 
 
 def fix_after(search, result):
     search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
     while batch := search.next_batch([finding()]):
-        end_trials(search, batch, result)
+        end_retests(search, batch, result)
     return search.fixes.of(finding())
 
 
@@ -69,7 +69,7 @@ def fix_after(search, result):
         pytest.param(JobState(), id="nothing"),
     ],
 )
-def test_a_remedy_is_no_fix_if_its_trial_has(result):
+def test_a_remedy_is_no_fix_if_its_retest_has(result):
     assert fix_after(fixes.FixSearch(), result) is None
 
 
@@ -80,9 +80,9 @@ def test_a_constraint_is_no_fix_if_another_request_sets_its_column_to_a_constant
     search.note_end(job("POST /move"), [mock.Mock()], state(status=change))
     search.note_end(job("POST /book"), [mock.Mock()], state(finding()))
     while batch := search.next_batch([finding()]):
-        for trial in batch:
-            is_move = trial[0].endpoint == "POST /move"
-            end_trials(search, [trial], state(status=change) if is_move else state())
+        for retest in batch:
+            is_move = retest[0].endpoint == "POST /move"
+            end_retests(search, [retest], state(status=change) if is_move else state())
     assert bool(search.fixes.of(finding())) is is_fix
 
 
@@ -103,7 +103,7 @@ def test_batches_double_and_their_first_objection_counts_whichever_ends_first():
     sizes = []
     while batch := search.next_batch([finding()]):
         sizes.append(len(batch))
-        end_trials(search, reversed(batch), state(status="409" if len(sizes) == 3 else "200"))
+        end_retests(search, reversed(batch), state(status="409" if len(sizes) == 3 else "200"))
     ((rejection,),) = search.fixes.rejected.values()
     assert sizes == [1, 2, 4]
     assert rejection.reason == "POST /c behaves differently even without a race"

@@ -10,13 +10,13 @@ from fencepost.web.data.jobs import Goal, JobState
 from fencepost.web.data.options import Options
 from fencepost.web.service import pool as pools
 from fencepost.web.service.backlog import Backlog
-from fencepost.web.service.memory import Pressure, Reading
+from fencepost.web.service.memory import Measurement, Pressure
 from tests.web.service.test_backlog import advance, drain, is_reached, note_of, offer, reviews_of, submit
 
 
 def measure(backlog, *pressures):
     for pressure in pressures:
-        backlog.adapt_to_memory(mock.Mock(return_value=Reading(pressure, pause_s=0)))
+        backlog.adapt_to_memory(mock.Mock(return_value=Measurement(pressure, pause_s=0)))
 
 
 def release_one_fork(backlog):
@@ -52,7 +52,7 @@ def test_no_fork_is_released_while_waiting_for_a_job_may_help():
 
     def measure_while_the_job_ends():
         advance(backlog)
-        return Reading(Pressure.EXCEEDED, pause_s=0)
+        return Measurement(Pressure.EXCEEDED, pause_s=0)
 
     backlog.adapt_to_memory(measure_while_the_job_ends)
     assert not reader.close.called

@@ -27,7 +27,7 @@ class SourceEdit:
     source: str = field(repr=False)
     """The whole file without any edit."""
     caveats: tuple[str, ...] = ()
-    """What may go wrong where no trial looks."""
+    """What may go wrong where no retest looks."""
     milder: "SourceEdit | None" = None
     """What to try in its place if it causes a deadlock."""
 
@@ -64,7 +64,7 @@ class UniqueConstraint:
 
     @property
     def caveats(self) -> tuple[str, ...]:
-        """What may go wrong where no trial looks."""
+        """What may go wrong where no retest looks."""
         return tuple(f"the constraint does not cover the rows in which {each} is NULL" for each in self.nullable)
 
 

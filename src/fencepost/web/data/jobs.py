@@ -16,7 +16,7 @@ from fencepost.web.data.obstacles import (
 )
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, Results, pair_of
-from fencepost.web.data.trials import Conduct, Trial
+from fencepost.web.data.retests import Conduct, Retest
 from fencepost.web.data.units import Intent
 
 Features = frozenset[Hashable]
@@ -72,7 +72,7 @@ class Job:
     is_from_pool: bool = False
     is_rivalry: bool = False
     """Whether it is a pair at one endpoint that is raced only if the first request gets the other refused."""
-    trial: Trial | None = None
+    retest: Retest | None = None
 
     @property
     def is_pair(self) -> bool:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
+from fencepost.web.data.retests import Bug
 from fencepost.web.data.rules import Rule
-from fencepost.web.data.trials import Bug
 from fencepost.web.data.units import FunctionName
 from fencepost.web.data.writes import ExaminedRun, Use
 
@@ -165,18 +165,18 @@ class Pairs:
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Fix:
-    """A remedy that has passed its trials."""
+    """A remedy that has passed its retests."""
 
     edits: Remedy
     together_with: Remedy = ()
-    """The edits of earlier fixes that have taken part in those trials."""
+    """The edits of earlier fixes that have taken part in those retests."""
     explorations: Sequence[Exploration] = ()
     exceptions: Sequence[str] = ()
     """The headlines of the new exceptions, which the user must handle."""
     notes: Sequence[str] = ()
     """The headlines of the other new notes."""
     left_out: Sequence[str] = ()
-    """The endpoints with a job that it affects, but that was not kept for trials."""
+    """The endpoints with a job that it affects, but that was not kept for retests."""
 
     @property
     def is_complete(self) -> bool:
@@ -185,12 +185,12 @@ class Fix:
 
 @dataclass(frozen=True)
 class Rejection:
-    """A remedy that has failed a trial."""
+    """A remedy that has failed a retest."""
 
     edits: Remedy
     reason: str
     error: Finding | None = None
-    """What the trial has found, if that is the reason."""
+    """What the retest has found, if that is the reason."""
 
 
 @dataclass(frozen=True)

@@ -32,7 +32,7 @@ def table_keys(tables: Iterable[TableName]) -> dict[TableName, str]:
     return {table: table.name if counts[table.name] == 1 else ".".join(table) for table in tables}
 
 
-class Definition(NamedTuple):
+class SchemaObject(NamedTuple):
     """The statements that create one object in the copy, unless that has it already."""
 
     subject: str
@@ -45,7 +45,7 @@ class Definition(NamedTuple):
 class PostgresSchema:
     columns: Mapping[TableName, tuple[str, ...]] = field(default_factory=dict)
     search_path: str = "public"
-    definitions: Sequence[Definition] = ()
+    definitions: Sequence[SchemaObject] = ()
     special_types: Mapping[tuple[TableName, str], str] = field(default_factory=dict)
     """The types that are not built into PostgreSQL, by table and column."""
 
@@ -109,7 +109,7 @@ class OrmSchema:
     column_defaults: dict[tuple[TableName, str], str] = field(default_factory=dict)
     unique_names: dict[tuple[TableName, frozenset[str]], str] = field(default_factory=dict)
     """The names of unique constraints, by their columns."""
-    prerequisites: list[Definition] = field(default_factory=list)
+    prerequisites: list[SchemaObject] = field(default_factory=list)
     """Types and sequences."""
-    constraints: dict[str, Definition] = field(default_factory=dict)
+    constraints: dict[str, SchemaObject] = field(default_factory=dict)
     """The constraints that are different in PostgreSQL, or exist only there, by their names."""

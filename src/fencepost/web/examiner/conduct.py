@@ -1,11 +1,11 @@
-"""Records what the requests of a job do without a race, for a comparison with its trials."""
+"""Records what the requests of a job do without a race, for a comparison with its retests."""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.trials import Behavior, Conduct
+from fencepost.web.data.retests import Behavior, Conduct
 from fencepost.web.data.units import FunctionName
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import without_times

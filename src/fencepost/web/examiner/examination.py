@@ -20,8 +20,8 @@ from fencepost.web.data.jobs import OpenNote, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
+from fencepost.web.data.retests import Conduct
 from fencepost.web.data.rules import Rule
-from fencepost.web.data.trials import Conduct
 from fencepost.web.data.units import Retry
 from fencepost.web.examiner.conduct import note_conduct
 from fencepost.web.examiner.divergence import obstacle_for
@@ -65,7 +65,7 @@ class Examination:
     """The scenarios of one job. It adds to ``results`` as it goes, so that an obstacle loses no finding."""
 
     def __init__(
-        self, copy: Copy, options: Options, results: Results, followers: Followers, *, is_trial: bool = False
+        self, copy: Copy, options: Options, results: Results, followers: Followers, *, is_retest: bool = False
     ) -> None:
         self.footprint: Footprint | None = None
         """The footprint of the request, once its first stage has ended."""
@@ -75,7 +75,7 @@ class Examination:
         self._options = options
         self._results = results
         self._followers = followers
-        self._tests = None if is_trial else RegressionTestWriter(copy, options, results)
+        self._tests = None if is_retest else RegressionTestWriter(copy, options, results)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
         """Take a request through all scenarios, and yield between the stages.
@@ -171,7 +171,7 @@ class Examination:
             note_conduct(self.conduct, (scenario, name), testbed, parts)
 
     def _with_remedies(self, finding: Finding, run: RequestRun, remedies: Iterator[Remedy]) -> Finding:
-        """Add what trials need. The iterator does its work only if they do."""
+        """Add what retests need. The iterator does its work only if they do."""
         if not (self._options.tries_fixes and finding.has_consequence):
             return finding
         refusals = (each.response.refusal for each in reversed(run.statements))

@@ -75,7 +75,7 @@ class Examiner:
         with contextlib.ExitStack() as resources:
             for replayer in replayers:
                 resources.callback(replayer.close)
-            workspace = replace(workspace, edits=job.trial.edits if job.trial else ())
+            workspace = replace(workspace, edits=job.retest.edits if job.retest else ())
             try:
                 yield from self._stages(job, replayers, workspace, state)
             except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
@@ -90,7 +90,7 @@ class Examiner:
         for replayer in (first, *others):
             workspace.prepare(replayer, copy)
         followers = Followers(replayers[len(job.requests) :], lambda replayer: workspace.prepare(replayer, copy))
-        examination = Examination(copy, self.options, state.results, followers, is_trial=job.trial is not None)
+        examination = Examination(copy, self.options, state.results, followers, is_retest=job.retest is not None)
         state.conduct = examination.conduct
         if others:
             examination.examine_pair(first, *others, is_rivalry=job.is_rivalry)
@@ -101,11 +101,11 @@ class Examiner:
             for _ in examination.examine(first):
                 state.is_examined = True
                 state.footprint = examination.footprint
-                if job.trial and job.trial.objections(state.results.findings):
+                if job.retest and job.retest.objections(state.results.findings):
                     return
                 yield self._for_report(state, job)
                 workspace.copy_for(first)  # another job may have chosen another isolation level
-        if job.trial or not examination.open_notes:
+        if job.retest or not examination.open_notes:
             return
 
         for follower in followers.replayers:  # the job may now wait for as long as the tests run

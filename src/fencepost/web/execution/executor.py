@@ -16,7 +16,7 @@ from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.database import Contents
 from fencepost.storage.postgres.database import PostgresSeed
 from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
-from fencepost.web.execution.prefixes import Leftovers, Prefixes, is_resumable
+from fencepost.web.execution.prefixes import EndState, Prefixes, is_resumable
 
 
 class ReplayExecutor(Executor):
@@ -68,12 +68,12 @@ class ReplayExecutor(Executor):
             self._skipped_s = 0
             self._shared = SharedState()
             return super()._execute(choose, only)
-        leftovers = resumption.leftovers
+        end_state = resumption.end_state
         self._first.replayer.discard_written_files()  # those of the last run; the prefix has written none
-        self._seed.resume(leftovers.changed, leftovers.drawn_ids)
-        self._skipped_s = leftovers.elapsed_s
-        self._shared = leftovers.shared.copy()
-        self._shared.started = time.monotonic() - leftovers.elapsed_s
+        self._seed.resume(end_state.changed, end_state.drawn_ids)
+        self._skipped_s = end_state.elapsed_s
+        self._shared = end_state.shared.copy()
+        self._shared.started = time.monotonic() - end_state.elapsed_s
         return resumption.joined_with(super()._execute(without_preemption, [resumption.actor]))
 
     def _checked(self, observation: Observation, changed: Contents) -> Observation:
@@ -93,13 +93,13 @@ class ReplayExecutor(Executor):
         has_left_more = self._shared.redis.is_in_use or self._first.replayer.has_written_files()
         if has_left_more or not self._seed.can_resume or not is_resumable(execution):
             return
-        leftovers = Leftovers(
+        end_state = EndState(
             changed=_sharing_rows(changed, self._seed.contents),
             drawn_ids=observation.drawn_ids,
             shared=self._shared.copy(),
             elapsed_s=time.monotonic() - self._shared.started,
         )
-        self._prefixes.add(self._parts_of(execution.outcomes), execution, leftovers)
+        self._prefixes.add(self._parts_of(execution.outcomes), execution, end_state)
 
     def _parts_of(self, actors: Collection[int]) -> dict[int, ActorPart]:
         return {actor: self._parts[actor] for actor in sorted(actors)}

@@ -37,7 +37,7 @@ _SERVER_TIMES = (TimeUse.SERVER_READING, TimeUse.TRANSACTION_TIME)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Leftovers:
+class EndState:
     """All that a run has left for a later request to see."""
 
     changed: Contents
@@ -52,7 +52,7 @@ class Prefix:
     """An earlier run, whose actors are numbered from 0."""
 
     execution: Execution
-    leftovers: Leftovers
+    end_state: EndState
     resumed_with: set[ActorPart] = field(default_factory=set)
 
 
@@ -61,7 +61,7 @@ class Resumption:
     """The beginning of a run that is known already, and the one actor that is still to run."""
 
     beginning: Execution
-    leftovers: Leftovers
+    end_state: EndState
     actor: int
 
     def joined_with(self, rest: Execution) -> Execution:
@@ -78,11 +78,11 @@ class Prefixes:
     def clear(self) -> None:
         self._known.clear()
 
-    def add(self, parts: Mapping[int, ActorPart], execution: Execution, leftovers: Leftovers) -> None:
+    def add(self, parts: Mapping[int, ActorPart], execution: Execution, end_state: EndState) -> None:
         execution = _renumbered(execution, {actor: number for number, actor in enumerate(parts)})
         known = self._known.setdefault(tuple(parts.values()), [])
         if execution.schedule not in (each.execution.schedule for each in known):
-            known.append(Prefix(execution, leftovers))
+            known.append(Prefix(execution, end_state))
 
     def take(self, parts: Mapping[int, ActorPart], choose: Chooser) -> Resumption | None:
         """Return how a run can resume, if the chooser leads through a whole prefix before it starts the last actor."""
@@ -94,7 +94,7 @@ class Prefixes:
                 beginning = _renumbered(prefix.execution, dict(enumerate(earlier)), also_enabled=[last])
                 if _leads_through(choose, beginning.steps):
                     prefix.resumed_with.add(parts[last])
-                    return Resumption(beginning, prefix.leftovers, last)
+                    return Resumption(beginning, prefix.end_state, last)
         return None
 
 

@@ -15,7 +15,7 @@ from fencepost.web.execution.call_sites import name_of
 from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.constraints import constraint_against
-from fencepost.web.explanation.places import ReadWindow, Step, is_held, is_lock
+from fencepost.web.explanation.places import ReadWindow, SoloStep, is_held, is_lock
 from fencepost.web.explanation.signatures import is_definition
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
@@ -135,7 +135,7 @@ def advice_for_early_start(orm: OrmName) -> str:
     return f"enqueue the task only after the last write has been committed{means}"
 
 
-def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] | None, orm: OrmName) -> str:
+def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[SoloStep, SoloStep] | None, orm: OrmName) -> str:
     harm = crash.harm
     if harm.subject == THE_CACHE:
         return "give the entry in the cache, or the key in Redis, a timeout"

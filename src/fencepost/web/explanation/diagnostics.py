@@ -33,7 +33,7 @@ from fencepost.web.explanation.headlines import (
     headline_of_race,
 )
 from fencepost.web.explanation.places import (
-    Place,
+    FixSite,
     ReadWindow,
     find_window,
     former_places,
@@ -258,7 +258,7 @@ def _direct_calls(
     return calls
 
 
-def _notes_on_place(place: Place) -> list[str]:
+def _notes_on_place(place: FixSite) -> list[str]:
     if place.location is not None:
         return []
     return ["only code of libraries takes part in this; override it, or wrap it, for this endpoint"]

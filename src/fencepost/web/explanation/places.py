@@ -44,7 +44,7 @@ MAX_STRETCHES = 8
 
 
 @dataclass(frozen=True)
-class Place:
+class FixSite:
     """Where a finding is to be fixed, and the lines to show."""
 
     location: Location | None
@@ -53,7 +53,7 @@ class Place:
 
 
 @dataclass(frozen=True)
-class Step:
+class SoloStep:
     """A statement or an effect of a request that runs by itself."""
 
     index: int
@@ -61,7 +61,7 @@ class Step:
     statement: Statement | None = None
 
     @classmethod
-    def of(cls, statement: Statement) -> "Step":
+    def of(cls, statement: Statement) -> "SoloStep":
         return cls(statement.began, statement.request.stack, statement)
 
 
@@ -72,8 +72,8 @@ class ReadWindow:
     actor: int
     alone: RequestRun
     read: Statement
-    act: Step
-    place: Place
+    act: SoloStep
+    place: FixSite
 
     @property
     def held_locks(self) -> list[Statement]:
@@ -126,13 +126,13 @@ def _protection(window: ReadWindow) -> tuple[bool, bool]:
     return bool(locks), window.read in locks
 
 
-def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> Place:
+def place_of_race(race: HarmfulRace, window: ReadWindow | None) -> FixSite:
     if window is not None:
         return window.place
     return _place_of_one_step(race.harm, [*race.baseline.alone, *race.baseline.serial, race.run])
 
 
-def place_of_deadlock(orders: Sequence[LockOrder], alone: Sequence[RequestRun]) -> Place:
+def place_of_deadlock(orders: Sequence[LockOrder], alone: Sequence[RequestRun]) -> FixSite:
     """Return the place of a deadlock.
 
     Either side may be the one to change, so show both. The first in the code is the place, whoever has failed.
@@ -143,27 +143,27 @@ def place_of_deadlock(orders: Sequence[LockOrder], alone: Sequence[RequestRun]) 
         places.append(_place(lines, (f"locks {locked_by(held)}", f"waits for {locked_by(wanted)}"), alone[held.actor]))
     located = {(place.location.path, place.location.line): place for place in places if place.location}
     if not located:
-        return Place(None)
+        return FixSite(None)
     excerpts = tuple(excerpt for key in sorted(located) for excerpt in located[key].excerpts)
-    return Place(located[min(located)].location, excerpts)
+    return FixSite(located[min(located)].location, excerpts)
 
 
-def place_of_early_start(task: EarlyTask, once: RequestRun) -> Place:
+def place_of_early_start(task: EarlyTask, once: RequestRun) -> FixSite:
     write = unseen_writes(task, once)[0]
     labels = (f"writes {min(write.effects.written_tables)}, which is committed later", "enqueues the task")
     return _place(responsible_lines(write.request.stack, task.stack, first_is_read=False), labels, once)
 
 
-def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:
+def steps_around(crash: HarmfulCrash) -> tuple[SoloStep, SoloStep] | None:
     """Return the step that survives a crash and the one that is lost. One of them concerns the subject, if any does."""
     once, harm = crash.once, crash.harm
     limit = crash.parts[0].crashes_after or 0
 
-    def survives(step: Step) -> bool:
+    def survives(step: SoloStep) -> bool:
         return (step.statement.committed if step.statement else step.index) < limit
 
     of_subject = _steps_of_subject(harm, once)
-    writes = [Step.of(each) for each in _writes(once)]
+    writes = [SoloStep.of(each) for each in _writes(once)]
     surviving = [step for step in writes if survives(step)]
     lost = [step for step in writes if not survives(step)]
     if harm.symptom in (Symptom.HALF_DONE, Symptom.EFFECT_LOST) or not any(map(survives, of_subject)):
@@ -176,7 +176,7 @@ def steps_around(crash: HarmfulCrash) -> tuple[Step, Step] | None:
     return (surviving[-1], lost[0]) if surviving and lost else None
 
 
-def place_of_crash(crash: HarmfulCrash, steps: tuple[Step, Step] | None) -> Place:
+def place_of_crash(crash: HarmfulCrash, steps: tuple[SoloStep, SoloStep] | None) -> FixSite:
     if steps is None:
         return _place_of_one_step(crash.harm, [crash.once, crash.run])
     surviving, lost = steps
@@ -202,11 +202,13 @@ def former_places(harm: Harm, runs: Sequence[RequestRun]) -> list[Location | Non
     return [None]
 
 
-def _place_of_one_step(harm: Harm, runs: Sequence[RequestRun]) -> Place:
+def _place_of_one_step(harm: Harm, runs: Sequence[RequestRun]) -> FixSite:
     for run in runs:
         if stack := _first_stack(harm, run):
-            return Place(Timeline(run.observation).locate(application_sites(without_overrides(stack))) or _view_of(run))
-    return Place(None)
+            return FixSite(
+                Timeline(run.observation).locate(application_sites(without_overrides(stack))) or _view_of(run)
+            )
+    return FixSite(None)
 
 
 def _view_of(run: RequestRun) -> Location | None:
@@ -235,11 +237,11 @@ def _without_client(stack: CallStack, run: RequestRun) -> CallStack:
     return stack
 
 
-def _steps_of_subject(harm: Harm, run: RequestRun) -> list[Step]:
+def _steps_of_subject(harm: Harm, run: RequestRun) -> list[SoloStep]:
     if harm.effect is None:
-        return [Step.of(each) for each in run.statements if harm.subject in each.effects.written_tables]
+        return [SoloStep.of(each) for each in run.statements if harm.subject in each.effects.written_tables]
     return [
-        Step(index, action.request.stack)
+        SoloStep(index, action.request.stack)
         for index, action in enumerate(run.execution.actions)
         if action.request and action.request.stack == harm.effect.stack
     ]
@@ -287,14 +289,14 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
         if harm.effect is None and harm.subject not in tables:
             # A check is safe once it is atomic with the write that makes it fail for the next request.
             closing = [each for each in _writes(alone) if each.effects.written_tables & tables]
-            later = [Step.of(each) for each in closing if each.began > read.began] or later
+            later = [SoloStep.of(each) for each in closing if each.began > read.began] or later
         act = later[0]
         labels = (f"reads {_main_table(tables, harm)}", _describe_step(act, harm))
         lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
         yield ReadWindow(actor, alone, read, act, _place(lines, labels, alone))
 
 
-def _describe_step(step: Step, harm: Harm) -> str:
+def _describe_step(step: SoloStep, harm: Harm) -> str:
     if step.statement is None:
         return f"calls `{harm.subject}`"
     return f"writes {_main_table(step.statement.effects.written_tables, harm)}"
@@ -304,14 +306,16 @@ def _main_table(tables: Collection[str], harm: Harm) -> str:
     return harm.subject if harm.subject in tables else min(tables)
 
 
-def _place(lines: Lines | None, labels: tuple[str, str], alone: RequestRun, *, points_at_first: bool = False) -> Place:
+def _place(
+    lines: Lines | None, labels: tuple[str, str], alone: RequestRun, *, points_at_first: bool = False
+) -> FixSite:
     if lines is None:
         view = _view_of(alone)
-        return Place(view, (Excerpt(view, f"inherits code that {', then '.join(labels)}"),) if view else ())
+        return FixSite(view, (Excerpt(view, f"inherits code that {', then '.join(labels)}"),) if view else ())
     locations = [site and location_of(site) for site in (lines.first, lines.second)]
     location = location_of(lines.responsible)
     if locations[0] == locations[1]:
-        return Place(location, (Excerpt(location, ", then ".join(labels)),))
+        return FixSite(location, (Excerpt(location, ", then ".join(labels)),))
     if points_at_first and locations[0] and locations[0].is_in_function_of(location):
         location = locations[0]
-    return Place(location, tuple(Excerpt(each, label) for each, label in zip(locations, labels, strict=True) if each))
+    return FixSite(location, tuple(Excerpt(each, label) for each, label in zip(locations, labels, strict=True) if each))

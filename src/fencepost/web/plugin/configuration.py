@@ -16,9 +16,9 @@ from fencepost.web.data.options import Budget, Declarations, EndpointFilter, Opt
 from fencepost.web.data.production_settings import add_secret_settings, parse_settings, shown_value
 from fencepost.web.data.shards import Shard
 from fencepost.web.reporting.reach import Effort, Scope
-from fencepost.web.reporting.report import Command, ReportOptions
+from fencepost.web.reporting.report import ReportOptions, RunnerCommand
 
-COMMAND = pytest.StashKey[Command]()
+COMMAND = pytest.StashKey[RunnerCommand]()
 """The command that has started the session, unless that is pytest."""
 
 _FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
@@ -78,14 +78,14 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         functions=options.functions,
         max_memory_bytes=options.max_memory_bytes,
         revision=config.getoption("fencepost_changed"),
-        command=config.stash.get(COMMAND, Command()),
+        command=config.stash.get(COMMAND, RunnerCommand()),
         arguments=list(_arguments_for_rerun(config)),
     )
 
 
 def command_for(config: pytest.Config, test: str) -> str:
     """Return the command line that examines one test."""
-    command = config.stash.get(COMMAND, Command())
+    command = config.stash.get(COMMAND, RunnerCommand())
     return shlex.join(command.for_tests([test], config.rootpath, list(_arguments_for_rerun(config))))
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Query
-from fencepost.web.data.schemas import Definition, PostgresSchema, TableName
+from fencepost.web.data.schemas import PostgresSchema, SchemaObject, TableName
 
 # ruff: noqa: S608 - the queries are built from the constants of this module
 
@@ -128,12 +128,12 @@ def read_schema(query: Query) -> PostgresSchema:
     return _cache[version]
 
 
-def _definitions(query: Query) -> list[Definition]:
+def _definitions(query: Query) -> list[SchemaObject]:
     """Return the definitions of all objects, in the order in which they can be created."""
     rows = f"""{_WITH}
         SELECT json_agg(json_build_array(subject, statements) ORDER BY place, rank, subject, statements)::text
         FROM ({_ALL_KINDS}) AS definitions (place, subject, statements, rank)"""
-    return [Definition(subject, tuple(statements)) for subject, statements in _json(query, rows)]
+    return [SchemaObject(subject, tuple(statements)) for subject, statements in _json(query, rows)]
 
 
 def _json(query: Query, sql: str) -> list[Any]:

@@ -39,7 +39,7 @@ def reexamine(
         copy = workspace.copy_for(replayer)
         workspace.prepare(replayer, copy)
         followers = Followers(requests.get(replayer, ()), partial(workspace.prepare, copy=copy))
-        return Examination(copy, replace(workspace.options, tries_fixes=False), results, followers, is_trial=True)
+        return Examination(copy, replace(workspace.options, tries_fixes=False), results, followers, is_retest=True)
 
     locking: dict[Replayer, Footprint] = {}
     for request in requests:

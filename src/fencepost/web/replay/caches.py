@@ -21,7 +21,7 @@ from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES
 from fencepost.web.replay import cachelib_private
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey
 from fencepost.web.replay.redis_clients import is_client
 
@@ -47,7 +47,7 @@ class _Memory(Protocol):
     def store(self, cache: Any, key: str, entry: CacheEntry) -> None: ...
 
 
-def share_caches(link: Link, request_time: float, *, has_redis: bool) -> None:
+def share_caches(link: ExaminerLink, request_time: float, *, has_redis: bool) -> None:
     """Make each operation on a cache a step, for the rest of this process.
 
     The clocks of the caches stop. On a busy machine, a short lock would expire in the middle of a schedule.
@@ -63,7 +63,7 @@ def share_caches(link: Link, request_time: float, *, has_redis: bool) -> None:
 class _DjangoCaches:
     """Shares Django's caches, and implements ``_Memory`` for ``LocMemCache``."""
 
-    def __init__(self, link: Link, *, has_redis: bool) -> None:
+    def __init__(self, link: ExaminerLink, *, has_redis: bool) -> None:
         self._link = link
         self._has_redis = has_redis
         self._caches = importlib.import_module("django.core.cache").caches
@@ -115,7 +115,7 @@ def _django_backend(name: str) -> Any:
 class _CachelibCaches:
     """Shares cachelib's caches, and implements ``_Memory`` for ``SimpleCache``."""
 
-    def __init__(self, link: Link, *, has_redis: bool) -> None:
+    def __init__(self, link: ExaminerLink, *, has_redis: bool) -> None:
         self._link = link
         self._has_redis = has_redis
         self._existing: dict[int, Any] = {}
@@ -162,7 +162,7 @@ def _is_stubbed(clock: object) -> bool:
     return not isinstance(clock, BuiltinFunctionType) and getattr(clock, "__module__", "") != "freezegun.api"
 
 
-def _stand_in_class(backend: type, in_memory: type, interface: str, link: Link) -> Any:
+def _stand_in_class(backend: type, in_memory: type, interface: str, link: ExaminerLink) -> Any:
     def missing_attribute(_cache: object, name: str) -> NoReturn:
         if hasattr(backend, name):
             link.give_up(f"uses {backend.__name__}.{name}, which is not part of {interface}")
@@ -171,12 +171,12 @@ def _stand_in_class(backend: type, in_memory: type, interface: str, link: Link) 
     return type(backend.__name__, (in_memory,), {"__getattr__": missing_attribute})
 
 
-def _share_operations(backend: type, names: Iterable[str], memory: _Memory, link: Link) -> None:
+def _share_operations(backend: type, names: Iterable[str], memory: _Memory, link: ExaminerLink) -> None:
     for name in names:
         patch_permanently(backend, name, _shared(name, getattr(backend, name), memory, link))
 
 
-def _shared(name: str, operation: Callable[..., Any], memory: _Memory, link: Link) -> Callable[..., Any]:
+def _shared(name: str, operation: Callable[..., Any], memory: _Memory, link: ExaminerLink) -> Callable[..., Any]:
     signature = inspect.signature(operation)
 
     @functools.wraps(operation)

@@ -14,7 +14,7 @@ import time_machine
 
 from fencepost.base.patching import like_builtin
 from fencepost.program.attributes import patch_permanently, patched
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Sleeping
 
 
@@ -41,7 +41,7 @@ def real_date_classes() -> Iterator[None]:
         yield
 
 
-def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
+def report_sleeps(link: ExaminerLink, note_sleep: Callable[[], None]) -> None:
     """Report each sleep for the rest of this process, so that the scheduler can recognize a replay that polls.
 
     ``note_sleep`` is called before each sleep.

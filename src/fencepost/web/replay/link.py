@@ -24,7 +24,7 @@ MAX_DESCRIPTOR = 4096
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap>"
 
 
-class Link:
+class ExaminerLink:
     """The channel from a replay to its examiner.
 
     A checkpoint installs its hooks once, for all replays. Each replay then connects the link that they hold.
@@ -105,7 +105,7 @@ class Link:
 class RelayedBroker:
     """The ``Broker`` of a task in a replay. The examiner holds its messages, so that they outlast a crash."""
 
-    link: Link
+    link: ExaminerLink
 
     def take(self) -> Sequence[Message]:
         messages: Sequence[Message] = self.link.ask(Taking())

@@ -9,7 +9,7 @@ from typing import Any
 
 from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.stacks import request_stack
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey, Probing
 
 _FREE = CacheEntry(None)
@@ -18,7 +18,7 @@ _HELD = CacheEntry(b"", expires_at=0)
 
 
 @contextmanager
-def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
+def using_file_lock(link: ExaminerLink, operation: str, path: str) -> Iterator[None]:
     """Make a step of an operation on a file lock.
 
     The kernel has the lock. The scheduler must only know that this step conflicts with others on the same file.
@@ -29,7 +29,7 @@ def using_file_lock(link: Link, operation: str, path: str) -> Iterator[None]:
     link.ask(CacheChange({key: _FREE}))
 
 
-def answer_probes(link: Link) -> None:
+def answer_probes(link: ExaminerLink) -> None:
     """Let ``os.kill(pid, 0)`` tell whether the holder of a PID file is alive.
 
     The sandbox may deny that for a replay which is running, and one that has ended exists until it is reaped.
@@ -48,7 +48,7 @@ def answer_probes(link: Link) -> None:
     patch_permanently(os, "kill", probing)
 
 
-def share_huey_locks(link: Link) -> None:
+def share_huey_locks(link: ExaminerLink) -> None:
     """Share Huey's locks between replays.
 
     In a test, Huey has its locks in memory, of which each replay has a private copy.
@@ -56,7 +56,7 @@ def share_huey_locks(link: Link) -> None:
     link.on_import("huey.api", functools.partial(_share_huey_locks, link))
 
 
-def _share_huey_locks(link: Link, module: Any) -> None:
+def _share_huey_locks(link: ExaminerLink, module: Any) -> None:
     def look(operation: str, lock: Any) -> tuple[CacheKey, bool]:
         key = CacheKey("(huey)", lock._key)  # noqa: SLF001 - its name is not public
         entries = link.ask(CacheAccess(operation, key.location, (key.name,), request_stack(), owner="lock")) or {}

@@ -18,7 +18,7 @@ from fencepost.base.private import Library
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES, InitialKeys, RedisKey, commands_for
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import RedisPacket
 
 _TRANSPORT_METHODS = ("_connect", "connect", "disconnect", "can_read", "read_response")
@@ -96,7 +96,7 @@ def _connection_classes() -> set[type]:
     return {base for each in connections for base in each.__mro__ if base.__module__.startswith("fakeredis")}
 
 
-def relay_redis(link: Link, request_time: float) -> None:
+def relay_redis(link: ExaminerLink, request_time: float) -> None:
     """Install the hooks for the rest of this process."""
     # The locks of older releases use `uuid1`, which may run `ip` to find the node.
     patch_permanently(uuid, "getnode", lambda: _NODE)
@@ -180,7 +180,7 @@ class _Socket:
     It sends what it has collected once the client wants a response. A pipeline is thus one packet.
     """
 
-    def __init__(self, link: Link, fake_servers: FakeServers, connection: Any) -> None:
+    def __init__(self, link: ExaminerLink, fake_servers: FakeServers, connection: Any) -> None:
         self._link = link
         self._number = (posix.getpid(), next(_numbers))
         self._initial_keys = fake_servers.new_keys_of(connection)

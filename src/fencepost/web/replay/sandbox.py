@@ -18,14 +18,14 @@ from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.replay.hosts import answer_own_name
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.machine import answer_without_programs
 
 
 class ReplaySandbox(Sandbox):
     """A sandbox in which only ``scratch`` can be written, and only the copy at ``address`` can be reached."""
 
-    def __init__(self, address: Address, scratch: str, link: Link) -> None:
+    def __init__(self, address: Address, scratch: str, link: ExaminerLink) -> None:
         self._address = address
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
         on_import = functools.partial(patched_on_import, report=link.reject_release)

@@ -9,7 +9,7 @@ from fencepost.findings.paths import relative_path
 from fencepost.web.data.edits import Edit, Remedy, SourceEdit, UniqueConstraint, edited_files, lines_of
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.results import Fix
-from fencepost.web.data.trials import Bug
+from fencepost.web.data.retests import Bug
 from fencepost.web.reporting.report import Report, abridged
 
 FILE_NAME = "fixes.diff"
@@ -44,7 +44,7 @@ def describe_fixes(report: Report) -> str:
     return f"{text}; see {relative_path(report.options.directory / FILE_NAME)}" if fixes.edits else text
 
 
-def remarks_on_trials(report: Report, finding: Finding, *, verbose: bool) -> list[Remark]:
+def remarks_on_retests(report: Report, finding: Finding, *, verbose: bool) -> list[Remark]:
     if fix := report.results.fixes.of(finding):
         return list(remarks_on_fix(fix))
     if not (report.options.tries_fixes and finding.is_harmful):

@@ -11,7 +11,7 @@ from fencepost.findings.paths import relative_path
 from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Fix, Fixes, Pair, Pairs
-from fencepost.web.data.trials import Bug
+from fencepost.web.data.retests import Bug
 from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.report import Report
@@ -92,11 +92,11 @@ def _finding(report: Report, finding: Finding) -> dict[str, Any]:
         "notes": [one_line(note) for note in (*finding.background, *finding.diagnostic.notes)],
         "reproduce": one_line(report.rerun_command(finding)),
         "regression_test": relative_path(file.path) if file else None,
-        **(_trials(report.results.fixes, finding) if report.options.tries_fixes else {}),
+        **(_retests(report.results.fixes, finding) if report.options.tries_fixes else {}),
     }
 
 
-def _trials(fixes: Fixes, finding: Finding) -> dict[str, Any]:
+def _retests(fixes: Fixes, finding: Finding) -> dict[str, Any]:
     fix = fixes.of(finding)
     rejections = fixes.rejected.get(Bug.of(finding), ())
     return {

@@ -10,7 +10,7 @@ from fencepost.web.data.obstacles import Blocked
 from fencepost.web.data.results import Competition, Fix, Pairs
 from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason
-from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_trials
+from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_retests
 from fencepost.web.reporting.pull_requests import exposure_of
 from fencepost.web.reporting.report import Report, abridged
 
@@ -38,7 +38,7 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
     remarks = [Remark("note", one_line(note)) for note in notes]
     if verbose and finding.evidence:
         remarks.insert(0, Remark("evidence", f"{finding.evidence.code} ({finding.evidence.value})"))
-    remarks += remarks_on_trials(report, finding, verbose=verbose)
+    remarks += remarks_on_retests(report, finding, verbose=verbose)
     return remarks if report.results.fixes.of(finding) else [*remarks, help_remark(finding.diagnostic)]
 
 

@@ -21,12 +21,12 @@ from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.pull_requests import is_in_changed_code
 from fencepost.web.reporting.reach import Effort, Reach, Scope
 from fencepost.web.reporting.regression_files import files_to_keep, regression_files
-from fencepost.web.reporting.verdict import Breakdown, Doubt, Status, Verdict, count_replayed
+from fencepost.web.reporting.verdict import Breakdown, Doubt, PluginVerdict, Status, count_replayed
 
 MAX_NAMES = 3
 
 
-class Command:
+class RunnerCommand:
     """The command with which the user runs the tests. This one is pytest."""
 
     verbose_flag = "-v"
@@ -51,7 +51,7 @@ class ReportOptions:
     is_sqlite_only: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
     """The production settings, as they may be shown."""
-    command: Command = field(default_factory=Command)
+    command: RunnerCommand = field(default_factory=RunnerCommand)
     arguments: Sequence[str] = ()
     """The arguments of the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
@@ -136,8 +136,8 @@ class Report:
         return self.reach.is_complete
 
     @cached_property
-    def verdict(self) -> Verdict:
-        return Verdict(
+    def verdict(self) -> PluginVerdict:
+        return PluginVerdict(
             results=self.results,
             scope=self.scope,
             has_new_findings=bool(self.failing),

@@ -102,7 +102,7 @@ class Doubt(Enum):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Verdict:
+class PluginVerdict:
     """The facts on which the status depends."""
 
     results: Results

@@ -25,7 +25,7 @@ from fencepost.web.execution.names import is_time_of_last_use
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import Effect, QueuedTask
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.triage.baseline import Baseline, UsualAnswer
+from fencepost.web.triage.baseline import SerialBaseline, UsualAnswer
 from fencepost.web.triage.harm import Harm, Judgment, Proof, writes_of
 from fencepost.web.triage.races import judge_race
 
@@ -78,7 +78,7 @@ def start_early(part: ActorPart, once: RequestRun, task: EarlyTask) -> EarlyStar
         raise NotExamined("fails even if it starts after the request" + (f" ({outcome.error})" if outcome else ""))
     testbed.learn(serial, testbed.run_anew(*parts))
     answers = [UsualAnswer(outline) for outline in serial.outlines]
-    baseline = Baseline(parts, [once, testbed.run(parts[1])], [serial, serial], answers)
+    baseline = SerialBaseline(parts, [once, testbed.run(parts[1])], [serial, serial], answers)
 
     schedules = 0
     notes = []
@@ -112,7 +112,7 @@ def _runs(parts: tuple[ActorPart, ...], once: RequestRun, task: EarlyTask) -> It
         yield schedule, once.testbed.run(*parts, schedule=schedule)
 
 
-def _judge(run: RequestRun, baseline: Baseline, task: EarlyTask) -> Judgment | None:
+def _judge(run: RequestRun, baseline: SerialBaseline, task: EarlyTask) -> Judgment | None:
     """Judge an early start, or return None if its outcome is correct.
 
     Nobody sends a task again that has refused or has found nothing to do, so its work is lost.

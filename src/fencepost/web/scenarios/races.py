@@ -26,7 +26,7 @@ from fencepost.web.execution.changes import without_times
 from fencepost.web.execution.redis import REDIS_REGION
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.scenarios.followers import Followers, Incident
-from fencepost.web.triage.baseline import Baseline, usual_answer
+from fencepost.web.triage.baseline import SerialBaseline, usual_answer
 from fencepost.web.triage.harm import Harm, as_broken, is_broken, worst
 from fencepost.web.triage.races import judge_race
 
@@ -38,7 +38,7 @@ class HarmfulRace:
     harm: Harm
     run: RequestRun
     """The race. If an endpoint is broken, its third actor makes the request once more, or is a follower."""
-    baseline: Baseline
+    baseline: SerialBaseline
     reference: RequestRun | None = None
     """The same three requests without a race, if an endpoint is broken."""
 
@@ -162,7 +162,7 @@ class RequestRace:
         serial = self.baseline.serial[:1] if self._is_symmetric else self.baseline.serial
         return [run.execution for run in serial]
 
-    def _calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
+    def _calibrate(self, alone: Sequence[RequestRun]) -> SerialBaseline:
         parts = self._parts
         first = self.testbed.run(*parts)
         self._independence.learn_from(first.execution)
@@ -179,7 +179,7 @@ class RequestRace:
             usual_answer(alone[0], lambda: again(parts[0]), other=alone[1], serial=serial[1], actor=0),
             usual_answer(alone[1], lambda: again(parts[1]), other=alone[0], serial=serial[0], actor=1),
         ]
-        return Baseline(parts, alone, serial, answers)
+        return SerialBaseline(parts, alone, serial, answers)
 
     def _search(self) -> Iterator[Execution]:
         """Yield each execution right after it has run or was recalled. The schedules through the windows go first."""
@@ -332,7 +332,7 @@ class RequestRace:
             return replace(race, harm=judgment)
         return replace(race, harm=judgment.harm, run=judgment.run, reference=judgment.reference)
 
-    def _is_guarded_by_session(self, baseline: Baseline) -> bool:
+    def _is_guarded_by_session(self, baseline: SerialBaseline) -> bool:
         """Return whether a serial repeat is refused only because the first request has changed the session.
 
         A login does that. Two browsers could then both succeed, so it does no harm if two clicks in one of them do.

@@ -13,7 +13,7 @@ Invariants
 - A partner is replayed once, for its footprint. Partners take no room until a pair may need that, or until there
   are more of them than the pool would keep.
 - A job with open notes waits for the readers of all tests. It takes no room, since ``chosen_notes`` is bounded.
-- The trials of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
+- The retests of fixes are jobs, too. They come last, and add nothing to the findings or the coverage.
 - Which jobs are chosen depends on no timing and no size in memory. ``memory.py`` says what a lack of memory does.
 - Once the user's time has run out, nobody waits. A full backlog drops its least urgent job instead, and the results
   list what is left.
@@ -52,7 +52,7 @@ from fencepost.web.replay.checkpoint import branch_of, keep_branching
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.deduplication import Deduplicator, Need
 from fencepost.web.service.fixes import FixSearch
-from fencepost.web.service.memory import Pressure, Reading
+from fencepost.web.service.memory import Measurement, Pressure
 from fencepost.web.service.pool import POOL_SIZE, Choice, Member, Pool
 from fencepost.web.service.readers import Readers, chosen_notes
 from fencepost.web.service.shares import keep_share
@@ -82,7 +82,7 @@ class OpenJob:
     is_dropped: bool = False
     review: Review | None = None
     spares: Sequence[Channel] = ()
-    """The checkpoints from which its trials will branch."""
+    """The checkpoints from which its retests will branch."""
 
     @property
     def awaits_readers(self) -> bool:
@@ -256,7 +256,7 @@ class Backlog:
                 fixing=self._fix_search.progress if self._fix_search else None,
             )
 
-    def adapt_to_memory(self, measure: Callable[[], Reading]) -> None:
+    def adapt_to_memory(self, measure: Callable[[], Measurement]) -> None:
         """Measure the forks, act on the result, and return when the next measurement is due."""
         with self._changed:
             had_to_release = self._must_release_fork()  # if not, the reading may include a job that ends meanwhile
@@ -274,7 +274,7 @@ class Backlog:
         with self._changed:
             results = Results()
             results.add(self._recorded)
-            by_job = self._closed | {each.number: self._results_of(each) for each in self._open if not each.job.trial}
+            by_job = self._closed | {each.number: self._results_of(each) for each in self._open if not each.job.retest}
             for number in sorted(by_job):
                 results.add(by_job[number])
             results.pairs.left_out |= self._pool.left_out
@@ -338,7 +338,7 @@ class Backlog:
         for endpoint in self._unreviewed.values():
             yield f"the readers for a note at {endpoint}"
         for endpoint in self._fix_search.released if self._fix_search else ():
-            yield f"the trials of fixes at {endpoint}"
+            yield f"the search for fixes at {endpoint}"
 
     def _add_newcomer(self, number: int, member: Member) -> None:
         self._newcomers[number] = member
@@ -350,7 +350,7 @@ class Backlog:
         self._deduplicator.add(self._numbers, job.features)
         if job.is_pair:
             self._pair_jobs.add(self._numbers)
-        spares = checkpoints if self._fix_search and not job.trial else ()
+        spares = checkpoints if self._fix_search and not job.retest else ()
         for spare in spares:
             keep_branching(spare)
         self._open.append(OpenJob(self._numbers, job, list(map(branch_of, spares)) or checkpoints, spares=spares))
@@ -362,7 +362,7 @@ class Backlog:
         if self._wait_budget.has_run_out:
             self._make_room()
         else:
-            self._plan_trials()
+            self._plan_retests()
         assert not self._open or self._need_for(self._open[0]) is not Need.STANDING_BY, "the earliest job never waits"
         self._changed.notify_all()
 
@@ -425,7 +425,7 @@ class Backlog:
             if is_final or not notes:
                 open_job.review = self._readers.review_of(notes, open_job.job.requests[0])
 
-    def _plan_trials(self) -> None:
+    def _plan_retests(self) -> None:
         if self._fix_search and self._have_tests_ended and not self._open:
             for job, checkpoints in self._fix_search.next_batch(self.results().findings):
                 self._open_job(job, checkpoints)
@@ -462,7 +462,7 @@ class Backlog:
                 self._deduplicator.withdraw(dropped.number, dropped.job.features)
 
     def _close(self, open_job: OpenJob) -> None:
-        if not open_job.job.trial:
+        if not open_job.job.retest:
             self._closed[open_job.number] = self._results_of(open_job)
         self._remove(open_job)
 

@@ -1,16 +1,16 @@
 """Searches for a fix of each error, once all other jobs have ended.
 
-Each error comes with a few remedies. One is tried by repeating every job that runs an edited function, so a trial has
+Each error comes with a few remedies. One is tried by repeating every job that runs an edited function, so a retest has
 the usual scenarios, search and oracle. It passes if the serial runs are as before, the error is gone, and no other
 one is new. If another one is new, the remedies of that one are added in turn: a transaction may need its mail to be
 deferred, and a lock may need the other request to take it, too.
 
 Invariants
 ----------
-- Each trial includes all earlier fixes, so the fixes of a run have passed together.
+- Each retest includes all earlier fixes, so the fixes of a run have passed together.
 - Which jobs are kept and in which order they are judged depends on no timing, nor on the number of examiners.
-- The trials of a remedy run in batches that double in size. So a remedy that passes uses all examiners, and one that
-  fails wastes at most half of its trials.
+- The retests of a remedy run in batches that double in size. So a remedy that passes uses all examiners, and one that
+  fails wastes at most half of its retests.
 - Each kept job has forks of the test process, so their number is bounded. A fix names the others that it affects.
 """
 
@@ -25,7 +25,7 @@ from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
 from fencepost.web.data.jobs import Features, FixProgress, Job, JobState
 from fencepost.web.data.results import Competition, Fix, Fixes, Rejection
-from fencepost.web.data.trials import Bug, Trial
+from fencepost.web.data.retests import Bug, Retest
 from fencepost.web.data.units import words_in
 from fencepost.web.execution.changes import NULL, Change, ChangeType
 from fencepost.web.replay.checkpoint import branch_of
@@ -36,8 +36,8 @@ MAX_ATTEMPTS = 6
 
 _T = TypeVar("_T")
 Batch = list[tuple[Job, list[Channel]]]
-"""Trials that may run at the same time, each with its checkpoints."""
-_Trials = Generator[Batch, None, _T]
+"""Retests that may run at the same time, each with its checkpoints."""
+_Retests = Generator[Batch, None, _T]
 """A search that yields each batch, and goes on once that has ended."""
 
 
@@ -51,7 +51,7 @@ class _Case:
     errors: list[Finding] = field(init=False)
     """Its findings with a consequence that no fix has removed yet."""
     failed: dict[frozenset[Edit], JobState] = field(default_factory=dict)
-    """The trials with an objection. The errors of one function tend to have the same remedies."""
+    """The retests with an objection. The errors of one function tend to have the same remedies."""
 
     def __post_init__(self) -> None:
         self.errors = [each for each in self.state.results.findings if each.has_consequence]
@@ -69,16 +69,16 @@ class _Case:
             checkpoint.close()
         self.checkpoints = ()
 
-    def known_failure(self, trial: Trial) -> JobState | None:
-        state = self.failed.get(frozenset(trial.edits))
-        return state if state and trial.objections(state.results.findings) else None
+    def known_failure(self, retest: Retest) -> JobState | None:
+        state = self.failed.get(frozenset(retest.edits))
+        return state if state and retest.objections(state.results.findings) else None
 
 
 _Passed = dict[_Case, JobState]
 
 
 class FixSearch:
-    """Keeps the jobs that have ended, and then hands out their trials."""
+    """Keeps the jobs that have ended, and then hands out their retests."""
 
     def __init__(self) -> None:
         self.fixes = Fixes()
@@ -86,7 +86,7 @@ class FixSearch:
         self.released: set[str] = set()
         """The endpoints of the jobs that were given up for lack of memory."""
         self._cases: list[_Case] = []
-        self._trials: _Trials[None] | None = None
+        self._retests: _Retests[None] | None = None
         self._ended: dict[Features, JobState] = {}
 
     @property
@@ -99,12 +99,12 @@ class FixSearch:
         case.release()
 
     def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
-        """Take over the checkpoints of a job, or take note of the result of a trial."""
-        if job.trial:
+        """Take over the checkpoints of a job, or take note of the result of a retest."""
+        if job.retest:
             self._ended[job.features] = state
             return
         case = _Case(job, checkpoints, state)
-        if not state.conduct.behaviors:  # a trial would have nothing to be compared with
+        if not state.conduct.behaviors:  # a retest would have nothing to be compared with
             case.release()
             return
         self._cases.append(case)
@@ -113,12 +113,12 @@ class FixSearch:
             surplus.release()
 
     def next_batch(self, findings: Sequence[Finding]) -> Batch:
-        """Return the next trials, if any are left. ``findings`` are those that will be reported."""
-        if self._trials is None:
-            self._trials = self._search([each for each in findings if each.is_harmful])
-        return next(self._trials, [])
+        """Return the next retests, if any are left. ``findings`` are those that will be reported."""
+        if self._retests is None:
+            self._retests = self._search([each for each in findings if each.is_harmful])
+        return next(self._retests, [])
 
-    def _search(self, reported: list[Finding]) -> _Trials[None]:
+    def _search(self, reported: list[Finding]) -> _Retests[None]:
         bugs = dict.fromkeys(map(Bug.of, sorted(reported, key=_turn)))
         for number, bug in enumerate(bugs):
             self.progress = FixProgress(bug.place[1], number / len(bugs))
@@ -127,7 +127,7 @@ class FixSearch:
                 errors = [each for case in cases for each in case.errors if Bug.of(each) == bug]
                 yield from self._fix(bug, [remedy for error in errors for remedy in error.remedies])
 
-    def _fix(self, bug: Bug, remedies: list[Remedy]) -> _Trials[None]:
+    def _fix(self, bug: Bug, remedies: list[Remedy]) -> _Retests[None]:
         """Search depth first. A remedy that brings a new exception is adopted only if no other one passes."""
         tried: list[Remedy] = []
         rejections: list[Rejection] = []
@@ -151,7 +151,7 @@ class FixSearch:
         if best is not None:
             self._adopt(*best)
 
-    def _attempt(self, bug: Bug, remedy: Remedy) -> _Trials[_Passed | Rejection]:
+    def _attempt(self, bug: Bug, remedy: Remedy) -> _Retests[_Passed | Rejection]:
         cases = [case for case in self._cases if case.checkpoints and (case.has(bug) or _affects(remedy, case))]
         cases.sort(key=lambda case: (not case.failed, not case.has(bug)))  # the likeliest to object go first
         for case in self._cases:
@@ -160,32 +160,32 @@ class FixSearch:
         passed: _Passed = {}
         edits = self.fixes.edits + remedy
         while batch := cases[len(passed) : 2 * len(passed) + 1]:
-            trials = {case: Trial(edits, frozenset(map(Bug.of, case.errors)) - {bug}) for case in batch}
-            states = yield from self._repeat(trials)
-            for case, trial in trials.items():
-                if rejection := _rejection(bug, remedy, trial, case, states[case]):
+            retests = {case: Retest(edits, frozenset(map(Bug.of, case.errors)) - {bug}) for case in batch}
+            states = yield from self._repeat(retests)
+            for case, retest in retests.items():
+                if rejection := _rejection(bug, remedy, retest, case, states[case]):
                     return rejection
                 passed[case] = states[case]
 
             pairs = [pair for case in batch for pair in self._new_pairs(case, states[case])]
-            before = yield from self._repeat(dict.fromkeys(pairs, Trial(self.fixes.edits)))
+            before = yield from self._repeat(dict.fromkeys(pairs, Retest(self.fixes.edits)))
             cases += [_Case(pair.job, pair.checkpoints, before[pair]) for pair in pairs if before[pair].is_examined]
         return passed
 
-    def _repeat(self, trials: dict[_Case, Trial]) -> _Trials[dict[_Case, JobState]]:
+    def _repeat(self, retests: dict[_Case, Retest]) -> _Retests[dict[_Case, JobState]]:
         states = {}
         jobs = {}
-        for case, trial in trials.items():
-            if known := case.known_failure(trial):
+        for case, retest in retests.items():
+            if known := case.known_failure(retest):
                 states[case] = known
             else:  # a feature of its own keeps the job from counting as redundant
-                jobs[case] = replace(case.job, trial=trial, features=frozenset({object()}))
+                jobs[case] = replace(case.job, retest=retest, features=frozenset({object()}))
         if jobs:
             yield [(job, list(map(branch_of, case.checkpoints))) for case, job in jobs.items()]
         for case, job in jobs.items():
             states[case] = self._ended.pop(job.features)
-            if trials[case].objections(states[case].results.findings):
-                case.failed[frozenset(trials[case].edits)] = states[case]
+            if retests[case].objections(states[case].results.findings):
+                case.failed[frozenset(retests[case].edits)] = states[case]
         return states
 
     def _new_pairs(self, case: _Case, state: JobState) -> Iterator[_Case]:
@@ -227,11 +227,11 @@ def _turn(error: Finding) -> tuple[bool, bool, bool, Bug]:
     return error.is_exception, error.scenario is Scenario.CRASH, error.scenario is Scenario.PAIR, Bug.of(error)
 
 
-def _rejection(bug: Bug, remedy: Remedy, trial: Trial, case: _Case, state: JobState) -> Rejection | None:
-    """Say why the result of a trial speaks against a remedy, if it does."""
+def _rejection(bug: Bug, remedy: Remedy, retest: Retest, case: _Case, state: JobState) -> Rejection | None:
+    """Say why the result of a retest speaks against a remedy, if it does."""
     if reason := _difference(case.state, state):
         return Rejection(remedy, f"{case.job.endpoint} {reason}")
-    if objections := trial.objections(state.results.findings):
+    if objections := retest.objections(state.results.findings):
         error = objections[0]
         return Rejection(remedy, "the error remains" if Bug.of(error) == bug else error.diagnostic.message, error)
     if any(_may_remain(error, state) for error in case.errors if Bug.of(error) == bug):
@@ -294,7 +294,7 @@ def _obstacles(state: JobState) -> set[str]:
 
 
 def _may_remain(error: Finding, state: JobState) -> bool:
-    """Return whether a trial fails to show that an error is gone. Without its reader, an error is a note."""
+    """Return whether a retest fails to show that an error is gone. Without its reader, an error is a note."""
     is_race = error.scenario not in (Scenario.CRASH, Scenario.EARLY_START)
     if is_race and (error.scenario, error.contention) not in state.conduct.behaviors:
         return True

@@ -1,7 +1,7 @@
 """Holds all forks of the test processes to one budget of memory.
 
 The forks of open jobs come and go. Others are *idle*: they are kept for pairs, as readers, for the review of a note, or
-for the trials of fixes. A fork grows as its test process moves on and stops sharing pages with it, so it must be
+for the retests of fixes. A fork grows as its test process moves on and stops sharing pages with it, so it must be
 measured. Near the budget, the examiners first end their spare branches, and the backlog runs fewer jobs at a time.
 Only if the idle forks alone leave no room for a job does it release some of those.
 
@@ -41,7 +41,7 @@ class Pressure(Enum):
     EXCEEDED = auto()
 
 
-class Reading(NamedTuple):
+class Measurement(NamedTuple):
     """The result of a measurement, and the time until the next one is due."""
 
     pressure: Pressure
@@ -60,7 +60,7 @@ class Meter:
         with self._lock:
             self._sessions.update(recording.session for recording in recordings)
 
-    def read(self) -> Reading:
+    def read(self) -> Measurement:
         started = time.thread_time()
         used = self._used_bytes()
         cost_s = time.thread_time() - started
@@ -70,8 +70,8 @@ class Meter:
         safe_s = min(room / (GROWTH_BYTES_PER_S * self._options.processes), MAX_PAUSE_S)
         pause_s = max(safe_s, cost_s * PAUSES_PER_MEASUREMENT, MIN_PAUSE_S)
         if used > budget:
-            return Reading(Pressure.EXCEEDED, pause_s)
-        return Reading(Pressure.TIGHT if room < 0 else Pressure.NONE, pause_s)
+            return Measurement(Pressure.EXCEEDED, pause_s)
+        return Measurement(Pressure.TIGHT if room < 0 else Pressure.NONE, pause_s)
 
     def _used_bytes(self) -> int:
         with self._lock:

@@ -42,7 +42,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.replay.limits import NICENESS
 from fencepost.web.service.backlog import Backlog, OpenJob
 from fencepost.web.service.launcher import start_module
-from fencepost.web.service.memory import Meter, Reading
+from fencepost.web.service.memory import Measurement, Meter
 
 EXAMINER_DIED = "was being examined by a process that has died"
 
@@ -110,7 +110,7 @@ class Service:
         return None
 
     def _watch_memory(self) -> None:
-        def measure() -> Reading:
+        def measure() -> Measurement:
             self._free_memory_if_short()
             return self._meter.read()
 

@@ -116,7 +116,7 @@ def _count_writes(run: RequestRun, actor: int) -> int:
 
 
 @dataclass(frozen=True)
-class Baseline:
+class SerialBaseline:
     """The correct runs of two requests, A and B, with which their races are compared."""
 
     parts: Sequence[ActorPart]

@@ -23,12 +23,12 @@ from fencepost.web.execution.changes import (
 from fencepost.web.execution.names import has_password
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.triage import values
-from fencepost.web.triage.baseline import Baseline, words_of, write_differently
+from fencepost.web.triage.baseline import SerialBaseline, words_of, write_differently
 from fencepost.web.triage.failures import FailureCause, failure_of
 from fencepost.web.triage.harm import Harm, Proof, writes_of
 
 
-def proof_of_race(harm: Harm, race: RequestRun, baseline: Baseline, scenario: Scenario) -> Proof | None:
+def proof_of_race(harm: Harm, race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Proof | None:
     """Return the consequence of one symptom of a race, if it has any."""
     if harm.effect is not None:
         return _repeated_effect(harm, baseline.recording) if _is_unasked_for(harm, race, baseline, scenario) else None
@@ -81,7 +81,7 @@ def _repeated_effect(harm: Harm, recording: RecordedUnit) -> Proof | None:
     return Proof(Evidence.REPEATED_EFFECT)
 
 
-def _is_unasked_for(harm: Harm, race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+def _is_unasked_for(harm: Harm, race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> bool:
     """Return whether a surplus effect is more than a second mail to someone who has sent a form twice.
 
     A unit without any input is no form: it sends what was stored for others.
@@ -97,7 +97,7 @@ def _is_unasked_for(harm: Harm, race: RequestRun, baseline: Baseline, scenario: 
     return scenario is not Scenario.DOUBLE_SUBMIT and count(race) > max(map(count, baseline.serial))
 
 
-def _fails_valid_request(race: RequestRun, baseline: Baseline) -> bool:
+def _fails_valid_request(race: RequestRun, baseline: SerialBaseline) -> bool:
     failure = failure_of(race)
     if failure is None:  # the application has chosen that answer
         return False
@@ -116,7 +116,7 @@ def _surplus_rows(harm: Harm, changes: Changes, correct: Sequence[RequestRun]) -
     return sorted(row for row in rows if not values.is_detail(row))
 
 
-def _gained_rows(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[Change]:
+def _gained_rows(harm: Harm, race: RequestRun, baseline: SerialBaseline) -> Iterator[Change]:
     """Yield the surplus rows that a check was meant to prevent: one of their key, or of something that is used up."""
     alone = baseline.alone
     serial = baseline.serial[0]
@@ -136,7 +136,7 @@ def _gained_rows(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[C
             yield row
 
 
-def gains_beyond_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+def gains_beyond_rows(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> bool:
     """Return whether two accepted requests share what is there for one, or get two secrets or two logins."""
     if scenario is not Scenario.DOUBLE_SUBMIT and write_differently(baseline.alone):
         return True
@@ -147,7 +147,7 @@ def gains_beyond_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) 
     return has_two_secrets or race.logins > baseline.serial[0].logins
 
 
-def _both_are_granted(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
+def _both_are_granted(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> bool:
     """Return whether two accepted requests have gained something other than a row. A mere deletion is no gain."""
     verbs = [{change.verb for change in run.changes} for run in baseline.alone]
     only_deletes = any(ChangeType.DELETE in each and ChangeType.UPDATE not in each for each in verbs)
@@ -158,7 +158,7 @@ def _both_are_granted(race: RequestRun, baseline: Baseline, scenario: Scenario) 
     return (bool(race.changes) and gains_beyond_rows(race, baseline, scenario)) or _admits_twice(race, baseline)
 
 
-def _admits_twice(race: RequestRun, baseline: Baseline) -> bool:
+def _admits_twice(race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether two callers get a yes for a flag that allows only one, as when a ticket admits two people.
 
     Confirming an address twice has the same statements. It is nearly always that if the flag is in the row of a user,
@@ -177,7 +177,7 @@ def _admits_twice(race: RequestRun, baseline: Baseline) -> bool:
     return bool(flags or not changes) and not (undoes or is_account or (is_redirected and not refusal.is_redirect))
 
 
-def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[Change]:
+def _wrong_values(harm: Harm, race: RequestRun, baseline: SerialBaseline) -> Iterator[Change]:
     """Yield the computed values that are wrong, and the decisions that a stale write has undone."""
     alone = baseline.alone
     changes = race.changes
@@ -202,7 +202,7 @@ def _wrong_values(harm: Harm, race: RequestRun, baseline: Baseline) -> Iterator[
             yield change
 
 
-def _marks_second(row: Change, race: RequestRun, baseline: Baseline) -> bool:
+def _marks_second(row: Change, race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether a missing row has a state that the second request gets in either order, but neither in the race.
 
     That is how a limit shows that refuses nobody: the order beyond an allowance is "billed" instead of "free".
@@ -214,7 +214,7 @@ def _marks_second(row: Change, race: RequestRun, baseline: Baseline) -> bool:
     return values.has_computed_state(row, baseline.alone) and all(map(has_mark, baseline.serial)) and not has_mark(race)
 
 
-def _is_decision(change: Change, baseline: Baseline) -> bool:
+def _is_decision(change: Change, baseline: SerialBaseline) -> bool:
     """Return whether a request by itself sets a state, such as "paid", that its user has not typed.
 
     A deadline is such a state. The present time or a reference is one only if the request is refused once it is set.

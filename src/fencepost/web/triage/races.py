@@ -12,7 +12,7 @@ from fencepost.web.data.units import Ending, Intent, Reason
 from fencepost.web.execution.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.triage.baseline import Baseline
+from fencepost.web.triage.baseline import SerialBaseline
 from fencepost.web.triage.evidence import gains_beyond_rows, proof_of_race
 from fencepost.web.triage.failures import failure_of, locked_by
 from fencepost.web.triage.harm import (
@@ -30,13 +30,13 @@ from fencepost.web.triage.harm import (
 )
 
 
-def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
+def judge_race(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Judgment:
     """Judge a race that no serial order explains, or that has broken an invariant."""
     judgment = _judge_outcome(race, baseline, scenario)
     return as_violation(judgment, race) if race.violations else judgment
 
 
-def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
+def _judge_outcome(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Judgment:
     harm = _judge(race, baseline, scenario)
     if harm and not harm.is_excused:
         return harm
@@ -46,7 +46,7 @@ def _judge_outcome(race: RequestRun, baseline: Baseline, scenario: Scenario) -> 
     return harm or in_logs or _judge_without_symptom(race, baseline)
 
 
-def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Harm | None:
+def _judge(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Harm | None:
     def proven(harm: Harm | None) -> Harm | None:
         if harm is None or harm.is_excused:
             return harm
@@ -70,7 +70,7 @@ def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Harm | N
     return worst([harm, claim])
 
 
-def _judge_without_symptom(race: RequestRun, baseline: Baseline) -> Judgment:
+def _judge_without_symptom(race: RequestRun, baseline: SerialBaseline) -> Judgment:
     """Dismiss a race whose rows and effects look correct, if its responses and its references agree with them."""
     if baseline.accepts_too_many(race):
         return Harm(Symptom.ACCEPTED_TWICE, _first_changed(race), rule=Rule.SHARED_SESSION)
@@ -89,7 +89,7 @@ def _judge_without_symptom(race: RequestRun, baseline: Baseline) -> Judgment:
     return Harm(Symptom.NOT_SERIALIZABLE, subject, extra, missing)
 
 
-def _is_clean_refusal(race: RequestRun, baseline: Baseline) -> bool:
+def _is_clean_refusal(race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether only the other request has left rows, and nobody counts on the work of the one that was refused.
 
     A caller who gets a 409 can try again. A task that gives up, or a view that answers 200 without doing its work, has
@@ -117,7 +117,7 @@ def _first_changed(race: RequestRun) -> str:
     return first_written(race, tables_of(race.changes) or race.observation.changed_tables) or THE_CACHE
 
 
-def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
+def _allowed_changes(race: RequestRun, baseline: SerialBaseline) -> list[Changes]:
     """Return the changes of each correct outcome. A request that was refused may count as not having run."""
     refused = baseline.refused(race)
     allowed = [run.changes for run in baseline.serial]
@@ -125,7 +125,7 @@ def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
     return [*allowed, Counter()] if all(refused) else allowed
 
 
-def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
+def _one_gives_way(race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether a request that is answered as a success has skipped what a refusal skips, and so gains nothing.
 
     That is not so if it makes all of its writes, and merely ignores that their conditions match no row.
@@ -142,7 +142,7 @@ def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
     return False
 
 
-def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
+def _gained_twice(race: RequestRun, baseline: SerialBaseline) -> Harm:
     """Return the harm of two requests that have both gained something.
 
     The subject is what was gained. A request may first write something else, such as the time of its visit.
@@ -156,7 +156,7 @@ def _gained_twice(race: RequestRun, baseline: Baseline) -> Harm:
     return Harm(Symptom.ACCEPTED_TWICE, subject, extra, missing, former_subject=first_written(race, written))
 
 
-def _unannounced_skew(race: RequestRun, baseline: Baseline) -> Harm | None:
+def _unannounced_skew(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     """Return the harm of two requests that both change their row, although the second of a serial run leaves its own.
 
     A view may redirect to the same page whether or not it has refused, and tell that only in a flash message.
@@ -169,7 +169,7 @@ def _unannounced_skew(race: RequestRun, baseline: Baseline) -> Harm | None:
     return _gained_twice(race, baseline) if allows_only_first and without_times(race.changes) == ours + theirs else None
 
 
-def _claimed_twice(race: RequestRun, baseline: Baseline) -> Harm | None:
+def _claimed_twice(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     """Judge two requests that have both made the write that should stop the second. Only the responses show it."""
     changes = race.changes
     updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
@@ -183,7 +183,7 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Harm | None:
     return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
 
 
-def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Sequence[Harm]:
+def _compare_rows(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Sequence[Harm]:
     """Return the symptoms in the rows. There are several if it takes their evidence to choose between them."""
     changes = race.changes
     expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
@@ -214,12 +214,12 @@ def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> S
     return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
 
 
-def _has_failed(race: RequestRun, baseline: Baseline, actor: int) -> bool:
+def _has_failed(race: RequestRun, baseline: SerialBaseline, actor: int) -> bool:
     """Return whether a request of a race has stopped before its work was done."""
     return baseline.refused(race)[actor] and not is_only_redirected_elsewhere(race, actor, baseline.alone[actor])
 
 
-def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:
+def _lost_update(changes: Changes, baseline: SerialBaseline, scenario: Scenario, missing: Changes) -> Change | None:
     """Return a missing change of a cell that has the value which one of the requests leaves by itself."""
 
     def value_in(some: Changes, wanted: Change) -> str:
@@ -234,11 +234,11 @@ def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missi
     return None
 
 
-def _attempts(race: RequestRun, baseline: Baseline) -> list[Attempt]:
+def _attempts(race: RequestRun, baseline: SerialBaseline) -> list[Attempt]:
     return [Attempt(*each) for each in zip(race.effect_calls, baseline.accepted(race), strict=True)]
 
 
-def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
+def _surplus_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
     if not all(by_order):
         return None
@@ -247,7 +247,7 @@ def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
     return Harm(symptom, effect.call.name, effect=effect)
 
 
-def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
+def _lost_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     """Return the harm of an effect that each serial order has, but the race does not.
 
     Each request may have left it to the other one, like a mail that is due when the last item is done.
@@ -261,7 +261,7 @@ def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
     return Harm(Symptom.EFFECT_LOST, effect.call.name, effect=effect)
 
 
-def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
+def _server_error(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     def errors(run: RequestRun) -> int:
         return sum(result.has_failed for result in run.results)
 

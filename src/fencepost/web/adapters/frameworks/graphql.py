@@ -12,7 +12,7 @@ _KINDS = ("query", "mutation", "subscription", _FRAGMENT)
 
 
 @dataclass
-class Definition:
+class GraphqlDefinition:
     """An operation or a fragment."""
 
     kind: str
@@ -23,7 +23,7 @@ class Definition:
     """The names of the fragments that add top-level fields."""
 
 
-def selected_operation(document: str, name: object) -> Definition:
+def selected_operation(document: str, name: object) -> GraphqlDefinition:
     """Return the operation that a server executes, with the fields of its fragments.
 
     Raises:
@@ -50,9 +50,9 @@ class _Parser:
         self._tokens = (match[0] for match in _TOKEN.finditer(document) if not match[0].startswith("#"))
         self._next = next(self._tokens, "")
 
-    def definitions(self) -> Iterator[Definition]:
+    def definitions(self) -> Iterator[GraphqlDefinition]:
         while self._next:
-            definition = Definition("query" if self._next == "{" else self._take())
+            definition = GraphqlDefinition("query" if self._next == "{" else self._take())
             if definition.kind not in _KINDS:
                 raise ValueError(f"{definition.kind} begins no definition")
             if _NAME.fullmatch(self._next):
@@ -64,7 +64,7 @@ class _Parser:
             self._read_selections(definition)
             yield definition
 
-    def _read_selections(self, definition: Definition) -> None:
+    def _read_selections(self, definition: GraphqlDefinition) -> None:
         if not self._accept("{"):
             raise ValueError("a selection set is missing")
         while not self._accept("}"):
@@ -73,7 +73,7 @@ class _Parser:
             else:
                 self._read_field(definition)
 
-    def _read_field(self, definition: Definition) -> None:
+    def _read_field(self, definition: GraphqlDefinition) -> None:
         name = self._take_name()
         if self._accept(":"):
             name = self._take_name()
@@ -82,7 +82,7 @@ class _Parser:
         self._skip_directives()
         self._skip_group("{")
 
-    def _read_fragment(self, definition: Definition) -> None:
+    def _read_fragment(self, definition: GraphqlDefinition) -> None:
         if self._accept("on"):
             self._take_name()
         elif _NAME.fullmatch(self._next):

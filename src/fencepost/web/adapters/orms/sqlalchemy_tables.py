@@ -14,7 +14,7 @@ from fencepost.base.heap import instances_of
 from fencepost.storage.postgres.connection import literal
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.data.project import PROJECT_DIRECTORY
-from fencepost.web.data.schemas import THE_COPY, Definition, OrmSchema, Schema, SqliteSchema, TableName
+from fencepost.web.data.schemas import THE_COPY, OrmSchema, Schema, SchemaObject, SqliteSchema, TableName
 
 NOT_MIGRATED = f"{THE_COPY} lacks any constraint that only a migration creates, because the tests do not run Alembic"
 ONLY_SQLITE = THE_COPY + " lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
@@ -98,7 +98,7 @@ class _Compiler:
             self._declarations.column_defaults[table, column.name] = default
 
     def _require(self, subject: str, element: Any) -> None:
-        self._declarations.prerequisites.append(Definition(subject, (self._sql(element),)))
+        self._declarations.prerequisites.append(SchemaObject(subject, (self._sql(element),)))
 
     def _add_constraint(self, table: TableName, constraint: Any) -> None:
         sqlalchemy = self._sqlalchemy
@@ -111,7 +111,9 @@ class _Compiler:
             statements = []
             with contextlib.suppress(sqlalchemy.exc.SQLAlchemyError):
                 statements.append(self._sql(create(constraint)))
-            self._declarations.constraints[constraint.name or repr(constraint)] = Definition(subject, tuple(statements))
+            self._declarations.constraints[constraint.name or repr(constraint)] = SchemaObject(
+                subject, tuple(statements)
+            )
         elif isinstance(constraint, sqlalchemy.UniqueConstraint) and isinstance(constraint.name, str):
             columns = frozenset(column.name for column in constraint.columns)
             self._declarations.unique_names[table, columns] = constraint.name

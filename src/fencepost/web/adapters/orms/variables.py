@@ -31,7 +31,7 @@ class Variable(NamedTuple):
     """Whether its ``refresh_from_db`` takes ``from_queryset``, as it does since Django 5.1 unless it is overridden."""
 
 
-class Scope(NamedTuple):
+class Namespace(NamedTuple):
     """What the names of a function stand for at one of its lines."""
 
     instances: list[Variable]
@@ -39,13 +39,13 @@ class Scope(NamedTuple):
     """The name of the default manager for each expression that is a Django model, such as ``models.Card``."""
 
 
-Variables = Mapping[int, Scope]
+Variables = Mapping[int, Namespace]
 """The variables just before each line first runs, in the order in which the lines run."""
 
 
 def watch_variables(function: FunctionName) -> Variables:
     """Return a mapping that fills as the function runs, for the rest of this process."""
-    found: dict[int, Scope] = {}
+    found: dict[int, Namespace] = {}
 
     def on_line(frame: FrameType, event: str, _value: object) -> Any:
         if event == "line" and frame.f_lineno not in found:
@@ -61,7 +61,7 @@ def watch_variables(function: FunctionName) -> Variables:
     return found
 
 
-def _scope(frame: FrameType) -> Scope:
+def _scope(frame: FrameType) -> Namespace:
     used = _with_attributes({name: frame.f_globals.get(name) for name in frame.f_code.co_names})
     values = _with_attributes(frame.f_locals) | _attributes_of_g(used)
     first_names = {id(value): name for name, value in reversed(values.items())}
@@ -85,7 +85,7 @@ def _scope(frame: FrameType) -> Scope:
     # A local variable may hold another model in the next call, whose manager has another name.
     managers = {name: "_default_manager" for name, value in values.items() if _is_django_model(value)}
     managers |= {name: value._default_manager.name for name, value in used.items() if _is_django_model(value)}
-    return Scope(instances + parents, managers)
+    return Namespace(instances + parents, managers)
 
 
 def _django_variable(frame: FrameType, name: str, model: Any, key: str, instance: object) -> Variable:

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("celery.app.task",)
@@ -117,7 +117,7 @@ def _is_retried_if_lost(task: Any, retries: int) -> bool:
     return bool(is_supported and task.retry_on_worker_lost and has_retries)
 
 
-def _deliver(task: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
+def _deliver(task: Any, recorded: Mapping[str, object], attempt: DeliveryAttempt) -> None:
     """Run a task with its signals and handlers, which may release a lock. Raise the exception with which it fails."""
     request = {
         "id": attempt.message.id,
@@ -148,7 +148,7 @@ def _deliver(task: Any, recorded: Mapping[str, object], attempt: Attempt) -> Non
             attempt.retry(is_delayed=True, retries=request["retries"] + 1)
 
 
-def _sending_retries(task: Any, attempt: Attempt) -> patched:
+def _sending_retries(task: Any, attempt: DeliveryAttempt) -> patched:
     """Return a context in which ``task.retry`` works as in a worker, and sends its message to the attempt."""
     retry = task.retry
     signatures = importlib.import_module("celery.canvas").Signature

@@ -12,7 +12,7 @@ from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("dramatiq.actor",)
@@ -61,7 +61,7 @@ def _call(actor: Any, fields: Mapping[str, object]) -> Call:
     return QueuedCall(UnitKind.TASK, actor.actor_name, functools.partial(_deliver, actor, fields), _DELIVERY)
 
 
-def _deliver(actor: Any, recorded: Mapping[str, object], attempt: Attempt) -> None:
+def _deliver(actor: Any, recorded: Mapping[str, object], attempt: DeliveryAttempt) -> None:
     """Run an actor as a worker would.
 
     Only two kinds of middleware take part. Others, such as ``TimeLimit``, may need a thread or a server.

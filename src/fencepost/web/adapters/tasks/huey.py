@@ -11,7 +11,7 @@ from fencepost.base.heap import instances_of
 from fencepost.base.private import Library
 from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
-from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("huey.api",)
@@ -49,7 +49,7 @@ def _call_of_task(huey: Any, task: Any) -> Call:
 
 
 def _describe(wrapper: Any, /, *args: object, **kwargs: object) -> Call:
-    def run(attempt: Attempt) -> None:
+    def run(attempt: DeliveryAttempt) -> None:
         task = wrapper.task_class(args, kwargs, id=attempt.message.id)
         if wrapper.context and "task" in inspect.signature(wrapper.func).bind_partial(*args, **kwargs).arguments:
             _deliver(wrapper.huey, task, lambda: wrapper.func(*args, **kwargs), attempt)  # with the test's own task
@@ -83,7 +83,7 @@ def _has_acks(huey: Any) -> bool:
     return bool(getattr(huey.storage, "acks", configured))
 
 
-def _deliver(huey: Any, task: Any, execute: Callable[[], object], attempt: Attempt) -> None:
+def _deliver(huey: Any, task: Any, execute: Callable[[], object], attempt: DeliveryAttempt) -> None:
     vars(task).update(attempt.changes)
     if _has_acks(huey):
         attempt.redeliver_if_killed()

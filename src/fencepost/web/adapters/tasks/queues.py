@@ -1,6 +1,6 @@
 """A unit of work that a queue delivers, and may deliver again.
 
-A replay plays the worker: it runs one ``Attempt`` for each message, until the task has none left. The adapter only says
+A replay plays the worker: it runs one ``DeliveryAttempt`` for each message, until the task has none left. The adapter only says
 which messages an attempt leaves, both when it ends and if it is killed.
 
 Invariants
@@ -32,7 +32,7 @@ _POSTPONED = Outcome(Ending.REFUSED, "is retried later", reason=Reason.POSTPONED
 
 
 @dataclass
-class Attempt:
+class DeliveryAttempt:
     """One delivery of a message."""
 
     message: Message
@@ -61,7 +61,7 @@ class Attempt:
 
 
 class QueuedCall(Call):
-    """A call whose ``run`` takes an ``Attempt``. An exception is its outcome only if no other attempt follows."""
+    """A call whose ``run`` takes an ``DeliveryAttempt``. An exception is its outcome only if no other attempt follows."""
 
     def replay(self, production: Production) -> Outcome:
         broker = production.broker
@@ -69,7 +69,7 @@ class QueuedCall(Call):
         messages = broker.take() or [Message(str(uuid.UUID(bytes=urandom(16), version=4)))]
         for number in range(MAX_ATTEMPTS):
             message, *waiting = messages
-            attempt = Attempt(message, broker, waiting)
+            attempt = DeliveryAttempt(message, broker, waiting)
             try:
                 self._attempt(attempt)
             except Exception as error:

@@ -12,7 +12,7 @@ from fencepost.base.private import Library
 from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import Attempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("rq.job",)
@@ -61,7 +61,7 @@ def _call(job: Any) -> Call:
     return QueuedCall(UnitKind.TASK, job.func_name, functools.partial(_deliver, job), delivery)
 
 
-def _deliver(job: Any, attempt: Attempt) -> None:
+def _deliver(job: Any, attempt: DeliveryAttempt) -> None:
     """Perform a job, and retry it as a worker would.
 
     This follows ``Worker.handle_job_failure`` and ``handle_job_retry``, which cannot run without Redis.
@@ -83,7 +83,7 @@ def _deliver(job: Any, attempt: Attempt) -> None:
             attempt.retry(is_delayed=any(result.intervals), **state_of(job))
 
 
-def _redelivering(job: Any, attempt: Attempt) -> contextlib.AbstractContextManager[None]:
+def _redelivering(job: Any, attempt: DeliveryAttempt) -> contextlib.AbstractContextManager[None]:
     """Return a context in which a kill costs a retry, and keeps only the ``meta`` that the job has saved."""
     if not job.retries_left:
         return contextlib.nullcontext()

@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterable, Iterator
 
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.data.schemas import (
-    Definition,
     OrmSchema,
+    SchemaObject,
     SqliteColumn,
     SqliteForeignKey,
     SqliteObject,
@@ -33,7 +33,7 @@ _TYPES = {
 _INTEGERS = ("smallint", "integer", "bigint")
 
 
-def translate(schema: SqliteSchema, orm_schema: OrmSchema, existing: Collection[TableName]) -> list[Definition]:
+def translate(schema: SqliteSchema, orm_schema: OrmSchema, existing: Collection[TableName]) -> list[SchemaObject]:
     """Return what the copy needs in addition to the tables that the ORM has created."""
     tables = [_Table(name, table, orm_schema) for name, table in schema.tables.items()]
     new = [table for table in tables if table.name not in existing]
@@ -67,18 +67,20 @@ def special_types(schema: SqliteSchema, orm_schema: OrmSchema) -> dict[tuple[Tab
     return types
 
 
-def _namespace(name: str) -> Definition:
-    return Definition(f"the schema {name}", (f"CREATE SCHEMA {identifier(name)}",))
+def _namespace(name: str) -> SchemaObject:
+    return SchemaObject(f"the schema {name}", (f"CREATE SCHEMA {identifier(name)}",))
 
 
-def _other_object(each: SqliteObject) -> Definition:
+def _other_object(each: SqliteObject) -> SchemaObject:
     if each.kind == "view":
         head, query = Clause(each.sql).split("AS")
         columns = "".join(word for word in Clause(head).words if word.startswith("("))
-        return Definition(f"the view {each.name}", (f"CREATE VIEW {each.table.sql} {columns} AS {translated(query)}",))
+        return SchemaObject(
+            f"the view {each.name}", (f"CREATE VIEW {each.table.sql} {columns} AS {translated(query)}",)
+        )
     if each.kind == "trigger":
-        return Definition(f"the trigger {each.name} on {each.table.name}")
-    return Definition(f"the {each.kind} {each.name}")
+        return SchemaObject(f"the trigger {each.name} on {each.table.name}")
+    return SchemaObject(f"the {each.kind} {each.name}")
 
 
 def _names(columns: Iterable[str]) -> str:
@@ -103,35 +105,35 @@ class _Table:
         in_key = [column for column in table.columns if column.place_in_key]
         self._key = [column.name for column in sorted(in_key, key=lambda column: column.place_in_key)]
 
-    def create(self) -> Iterator[Definition]:
-        yield Definition(f"the table {self.name.name}", (f"CREATE TABLE {self.name.sql} ()",))
+    def create(self) -> Iterator[SchemaObject]:
+        yield SchemaObject(f"the table {self.name.name}", (f"CREATE TABLE {self.name.sql} ()",))
         for column in sorted(self._table.columns, key=lambda column: bool(self._generation(column))):
             yield from self._column(column)
         if self._key:
             yield self._alter(f"the primary key of {self.name.name}", f"ADD PRIMARY KEY ({_names(self._key)})")
         yield from self._checks()
 
-    def unique_constraints(self) -> Iterator[Definition]:
+    def unique_constraints(self) -> Iterator[SchemaObject]:
         for columns in self._table.unique_constraints:
             subject = f"the unique constraint on {self.name.name} ({', '.join(columns)})"
             name = self._declarations.unique_names.get((self.name, frozenset(columns)))
             if any(map(self._ignores_case, columns)):
                 keys = ", ".join(self._index_key(Clause(identifier(column))) for column in columns)
-                yield Definition(subject, (f"CREATE UNIQUE INDEX ON {self.name.sql} ({keys})",))
+                yield SchemaObject(subject, (f"CREATE UNIQUE INDEX ON {self.name.sql} ({keys})",))
             # In SQLite, the constraints of different tables may have the same name.
             named = [f"ADD CONSTRAINT {identifier(name)} UNIQUE ({_names(columns)})"] if name else []
             yield self._alter(subject, *named, f"ADD UNIQUE ({_names(columns)})")
 
-    def unique_index(self, index: SqliteObject) -> Definition:
+    def unique_index(self, index: SqliteObject) -> SchemaObject:
         clause = Clause(index.sql)
         keys = ", ".join(map(self._index_key, clause.items))
         sql = f"CREATE UNIQUE INDEX {identifier(index.name)} ON {self.name.sql} ({keys})"
         _, condition = clause.split("WHERE")
         if condition:
             sql += f" WHERE {translated(condition)}"
-        return Definition(f"the unique index {index.name} on {self.name.name}", (sql,))
+        return SchemaObject(f"the unique index {index.name} on {self.name.name}", (sql,))
 
-    def foreign_keys(self) -> Iterator[Definition]:
+    def foreign_keys(self) -> Iterator[SchemaObject]:
         for key in self._table.foreign_keys:
             parent = TableName(self.name.schema, key.parent).sql
             if key.parent_columns:
@@ -143,10 +145,10 @@ class _Table:
                 f"ADD FOREIGN KEY ({_names(key.columns)}) REFERENCES {parent} {actions} {timing}",
             )
 
-    def _alter(self, subject: str, *actions: str) -> Definition:
-        return Definition(subject, tuple(f"ALTER TABLE {self.name.sql} {action}" for action in actions))
+    def _alter(self, subject: str, *actions: str) -> SchemaObject:
+        return SchemaObject(subject, tuple(f"ALTER TABLE {self.name.sql} {action}" for action in actions))
 
-    def _column(self, column: SqliteColumn) -> Iterator[Definition]:
+    def _column(self, column: SqliteColumn) -> Iterator[SchemaObject]:
         name, label = identifier(column.name), f"{self.name.name}.{column.name}"
         declared_type = self._declarations.column_types.get((self.name, column.name))
         types = list(filter(None, [declared_type, _plain_type(column.type)]))
@@ -165,9 +167,9 @@ class _Table:
         if defaults:
             yield self._alter(f"the default of {label}", *(f"ALTER {name} SET DEFAULT {each}" for each in defaults))
         if collation := self._collation(column.name):
-            yield Definition(f"the collation {collation} of {label}")
+            yield SchemaObject(f"the collation {collation} of {label}")
 
-    def _checks(self) -> Iterator[Definition]:
+    def _checks(self) -> Iterator[SchemaObject]:
         for clause in self._clauses:
             for condition in clause.after_each("CHECK"):
                 subject = f"the check {' '.join(condition.split())} on {self.name.name}"

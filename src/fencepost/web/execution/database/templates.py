@@ -12,9 +12,9 @@ from fencepost.storage.sql.quoting import identifier
 from fencepost.web.data.obstacles import Mismatch
 from fencepost.web.data.schemas import (
     THE_COPY,
-    Definition,
     OrmSchema,
     Schema,
+    SchemaObject,
     SqliteSchema,
     TableName,
     missing_extension,
@@ -101,11 +101,11 @@ def _create_extensions(client: Client, types: Iterable[str], others: Iterable[st
     names = {word for each in types for word in re.findall(r"\w+", each.lower())}.union(others)
     available = {name for (name,) in client.query("SELECT name::text FROM pg_available_extensions")}
     statements = [f"CREATE EXTENSION {identifier(name)} CASCADE" for name in sorted(names & available)]
-    list(_define(client, [Definition("", (statement,)) for statement in statements]))
+    list(_define(client, [SchemaObject("", (statement,)) for statement in statements]))
 
 
 def _wrong_types(client: Client, schema: Schema, types: Mapping[tuple[TableName, str], str]) -> dict[str, str]:
-    probes = {each: Definition("", (f"SELECT NULL::{each} WHERE false",)) for each in types.values()}
+    probes = {each: SchemaObject("", (f"SELECT NULL::{each} WHERE false",)) for each in types.values()}
     missing = {each for each, probe in probes.items() if list(_define(client, [probe]))}
     keys = table_keys(schema.columns)
     return {
@@ -113,7 +113,7 @@ def _wrong_types(client: Client, schema: Schema, types: Mapping[tuple[TableName,
     }
 
 
-def _define(client: Client, definitions: Iterable[Definition]) -> Iterator[str]:
+def _define(client: Client, definitions: Iterable[SchemaObject]) -> Iterator[str]:
     """Yield the subject of each definition that fails, with the reason."""
     remaining = iter(definitions)
     while batch := list(itertools.islice(remaining, _DEFINITIONS_PER_TRANSACTION)):
@@ -129,7 +129,7 @@ def _lift_length_limits(client: Client) -> None:
 
     SQLite ignores them, so tests exceed them. If a view prevents this, only a value that is too long fails.
     """
-    changes = [Definition("", (statement,)) for (statement,) in client.query(_LENGTH_LIMITS)]
+    changes = [SchemaObject("", (statement,)) for (statement,) in client.query(_LENGTH_LIMITS)]
     list(_define(client, changes))
 
 

@@ -4,7 +4,7 @@ A value that comes with the request makes its column a part of the key. A consta
 ``filter(email=email, status="active")`` allows one active row for each address, and any number of cancelled ones.
 
 The statement does not show which is which, so this also reads the source. If that leaves a doubt, there is no
-constraint: a wrong one passes its trial, and then refuses rows in production.
+constraint: a wrong one passes its retest, and then refuses rows in production.
 """
 
 import ast

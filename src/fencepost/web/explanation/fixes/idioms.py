@@ -10,12 +10,12 @@ from itertools import takewhile
 from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.races.statements import Statement
 from fencepost.storage.sql.effects import ControlVerb
-from fencepost.web.adapters.orms.variables import Scope, Variable
+from fencepost.web.adapters.orms.variables import Namespace, Variable
 from fencepost.web.data.edits import Remedy, SourceEdit, Splice
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.functions import Function, abbreviated, call_of, spans
-from fencepost.web.explanation.places import Step
+from fencepost.web.explanation.places import SoloStep
 from fencepost.web.replay.messages import Effect
 
 _JOIN = re.compile(r"\bJOIN\b")
@@ -35,11 +35,11 @@ class Idioms(ABC):
     """The request by itself."""
 
     @abstractmethod
-    def transaction(self, first: Step, last: Step) -> Remedy | None:
+    def transaction(self, first: SoloStep, last: SoloStep) -> Remedy | None:
         """Return the edits that put two steps into one transaction, or None if the function cannot do that."""
 
     @abstractmethod
-    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:
+    def locking_read(self, node: ast.expr, read: Statement, scope: Namespace) -> SourceEdit | None:
         """Return the edit that makes a read lock its rows, if this expression looks like its query."""
 
     @abstractmethod
@@ -58,7 +58,7 @@ class Idioms(ABC):
         """Yield the function's loops that send mails, enqueue tasks or call services, and its calls of such loops.
 
         If the last iteration fails, one transaction would forget the effects of all the others, so that the next run
-        repeats them. A trial does not show that if the test has one row.
+        repeats them. A retest does not show that if the test has one row.
         """
         for action in self.alone.execution.actions:
             effect = action.response.details if action.response else None
@@ -76,7 +76,7 @@ class Idioms(ABC):
 
 
 class DjangoIdioms(Idioms):
-    def transaction(self, first: Step, last: Step) -> Remedy | None:
+    def transaction(self, first: SoloStep, last: SoloStep) -> Remedy | None:
         function = self.function
         node = function.node
         lines = [function.line_in(step.stack) or node.lineno for step in (first, last)]
@@ -94,7 +94,7 @@ class DjangoIdioms(Idioms):
         decorator = function.insert_before(node, f"@{name}.atomic")
         return (function.edit(node.lineno, instruction, *imports, decorator, caveats=(_ROLLBACK,)),)
 
-    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:
+    def locking_read(self, node: ast.expr, read: Statement, scope: Namespace) -> SourceEdit | None:
         if self._has_own_database(node):
             return None
         # PostgreSQL cannot lock the nullable side of a join.
@@ -173,7 +173,7 @@ class DjangoIdioms(Idioms):
 
 
 class SqlAlchemyIdioms(Idioms):
-    def transaction(self, first: Step, last: Step) -> Remedy | None:
+    def transaction(self, first: SoloStep, last: SoloStep) -> Remedy | None:
         """Turn the commits between two steps into flushes, if each path from them leads to the final commit."""
         function = self.function
         final = next(iter(self._commits(last.index)), None)
@@ -191,7 +191,7 @@ class SqlAlchemyIdioms(Idioms):
             edits.append(function.edit(call.lineno, "replace `commit()` with `flush()`", flush, caveats=(_ROLLBACK,)))
         return tuple(edits)
 
-    def locking_read(self, node: ast.expr, read: Statement, scope: Scope) -> SourceEdit | None:  # noqa: ARG002 - Django's
+    def locking_read(self, node: ast.expr, read: Statement, scope: Namespace) -> SourceEdit | None:  # noqa: ARG002 - Django's
         """Add ``populate_existing``, too. An instance that the session has loaded before would keep its values."""
         function = self.function
         if self._commits_in_loop_after(read):
@@ -266,7 +266,7 @@ def _is_in_loop(site: CallSite) -> bool:
     return function is not None and bool(function.loops_around(site.line))
 
 
-def _default_manager(query: ast.expr, scope: Scope) -> str:
+def _default_manager(query: ast.expr, scope: Namespace) -> str:
     """Return what ``get_object_or_404`` appends to its first argument: a manager for a model, and else nothing."""
     if name := scope.default_managers.get(ast.unparse(query)):
         return f".{name}"

@@ -1,4 +1,4 @@
-"""Chooses the remedies that are worth a trial, the most promising one first."""
+"""Chooses the remedies that are worth a retest, the most promising one first."""
 
 import ast
 from collections.abc import Iterator, Sequence
@@ -7,7 +7,7 @@ from itertools import dropwhile
 
 from fencepost.findings.locations import location_of
 from fencepost.program.call_sites import CallStack
-from fencepost.web.adapters.orms.variables import Scope, Variable, Variables
+from fencepost.web.adapters.orms.variables import Namespace, Variable, Variables
 from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.recordings import OrmName
@@ -19,7 +19,7 @@ from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.fixes.functions import Function, abbreviated
 from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
-from fencepost.web.explanation.places import ReadWindow, Step, find_window, is_lock, steps_around
+from fencepost.web.explanation.places import ReadWindow, SoloStep, find_window, is_lock, steps_around
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
 from fencepost.web.scenarios.races import HarmfulRace
@@ -54,7 +54,9 @@ def for_crash(finding: Finding, crash: HarmfulCrash) -> Iterator[Remedy]:
 
 def for_early_start(finding: Finding, part: ActorPart, once: RequestRun, task: EarlyTask) -> Iterator[Remedy]:
     if idioms := _idioms(finding, part, once):
-        yield from _all_or_nothing(idioms, Step(task.steps - 1, task.stack), Step.of(unseen_writes(task, once)[-1]))
+        yield from _all_or_nothing(
+            idioms, SoloStep(task.steps - 1, task.stack), SoloStep.of(unseen_writes(task, once)[-1])
+        )
 
 
 def _idioms(finding: Finding, part: ActorPart, alone: RequestRun) -> Idioms | None:
@@ -66,7 +68,7 @@ def _idioms(finding: Finding, part: ActorPart, alone: RequestRun) -> Idioms | No
     return _IDIOMS[part.replayer.recording.orm](function, alone) if function else None
 
 
-def _all_or_nothing(idioms: Idioms, first: Step, last: Step) -> Iterator[Remedy]:
+def _all_or_nothing(idioms: Idioms, first: SoloStep, last: SoloStep) -> Iterator[Remedy]:
     earlier = [each for each in idioms.alone.statements if each.began < first.index]
     is_open = last.statement and any(each.committed == last.statement.committed for each in earlier)
     transaction = () if is_open else idioms.transaction(first, last)
@@ -106,7 +108,7 @@ def _variables(idioms: Idioms, part: ActorPart) -> Variables:
 def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator[Remedy]:
     """Yield a lock on the rows that were read, and then on each of their parents, with its transaction."""
     read = window.read
-    transaction = idioms.transaction(Step.of(read), window.act)
+    transaction = idioms.transaction(SoloStep.of(read), window.act)
     if transaction is None:
         return
     if transaction and is_lock(read) and not read.has_found_nothing:
@@ -141,7 +143,7 @@ def _parents(window: ReadWindow) -> list[str]:
 
 def _locks_on(idioms: Idioms, window: ReadWindow, variables: Variables, table: str) -> Iterator[Remedy]:
     """Yield the ways to hold a lock on a row of one table throughout the window."""
-    transaction = idioms.transaction(Step.of(window.read), window.act)
+    transaction = idioms.transaction(SoloStep.of(window.read), window.act)
     if transaction is None:
         return
     yield from _locking_reads(idioms, window, variables, table)
@@ -157,9 +159,9 @@ def _locking_reads(idioms: Idioms, window: ReadWindow, variables: Variables, tab
     if read is None or read.effects.writes or is_lock(read) or read.has_found_nothing:
         return
     line = function.line_in(application_sites(read.request.stack)[:1])
-    transaction = idioms.transaction(Step.of(read), window.act)
+    transaction = idioms.transaction(SoloStep.of(read), window.act)
     if line is not None and transaction is not None:
-        scope = variables.get(line, Scope([], {}))
+        scope = variables.get(line, Namespace([], {}))
         edits = (idioms.locking_read(node, read, scope) for node in function.nodes_at(line))
         yield from ((*transaction, idioms.with_fallback(edit)) for edit in edits if edit)
 

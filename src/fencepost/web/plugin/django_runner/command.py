@@ -8,7 +8,7 @@ from typing import Any
 
 from _fencepost_pytest import add_options
 from fencepost.web.plugin.django_setup import RUNNER
-from fencepost.web.reporting.report import Command
+from fencepost.web.reporting.report import RunnerCommand
 
 DEFAULT_PATTERN = "test*.py"
 
@@ -28,7 +28,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> list[argparse.Action]:
 
 
 @dataclass
-class ManageCommand(Command):
+class ManageCommand(RunnerCommand):
     """The call of ``manage.py test`` that is running."""
 
     verbose_flag = "-v2"

@@ -7,7 +7,7 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
-from fencepost.web.recording.edits.definitions import Definition, Function, Kind, last_name, strings_in
+from fencepost.web.recording.edits.definitions import Definition, DefinitionKind, Function, last_name, strings_in
 from fencepost.web.recording.edits.modules import Module, Modules, module_of
 from fencepost.web.recording.edits.references import References
 
@@ -62,7 +62,7 @@ def is_view(definition: Definition, users: Sequence[Definition]) -> bool:
     known = _VIEW_DECORATORS | _REQUEST_HOOKS
     is_decorated = any(last_name(each) in known or _registers_view(each) for each in decorators)
     return is_decorated or any(
-        user.kind is Kind.ROUTE or is_view_registration(user) or routes_to(user, definition) for user in users
+        user.kind is DefinitionKind.ROUTE or is_view_registration(user) or routes_to(user, definition) for user in users
     )
 
 
@@ -73,22 +73,22 @@ def routes_to(user: Definition, definition: Definition) -> bool:
     node = definition.node
     if isinstance(node, Function):
         return any(parameter.arg.endswith("request") for parameter in node.args.args[:1])
-    return definition.kind is Kind.CLASS
+    return definition.kind is DefinitionKind.CLASS
 
 
 def is_view_registration(definition: Definition) -> bool:
-    return definition.kind is Kind.STATEMENT and _registers_view(definition.node)
+    return definition.kind is DefinitionKind.STATEMENT and _registers_view(definition.node)
 
 
 def is_task(definition: Definition) -> bool:
     """Return whether this is a task or a command."""
-    is_command = definition.kind is Kind.CLASS and definition.name == "Command"
+    is_command = definition.kind is DefinitionKind.CLASS and definition.name == "Command"
     return is_command or any(last_name(each) in _TASK_DECORATORS for each in registering_decorators(definition))
 
 
 def names_in_templates(definition: Definition) -> set[str]:
     """Return the names of the tags or filters that a function or a statement gives to the templates."""
-    if definition.kind is Kind.STATEMENT:  # such as `register.filter(price)`
+    if definition.kind is DefinitionKind.STATEMENT:  # such as `register.filter(price)`
         is_registration = _callee_of(definition.node).endswith(_TEMPLATE_REGISTRATIONS)
         return definition.names | definition.strings if is_registration else set()
     decorators = [
@@ -101,7 +101,9 @@ def names_in_templates(definition: Definition) -> set[str]:
 
 def is_sender(definition: Definition) -> bool:
     """Return whether this is a model or a signal. Whatever uses that may call its subscribers."""
-    return definition.kind is Kind.MODEL or (definition.kind is Kind.VARIABLE and "Signal" in definition.names)
+    return definition.kind is DefinitionKind.MODEL or (
+        definition.kind is DefinitionKind.VARIABLE and "Signal" in definition.names
+    )
 
 
 def senders_of(node: ast.AST) -> set[str]:
@@ -148,7 +150,9 @@ def is_named_in_migration(model: Definition, members: Sequence[Definition], word
 
 def settings_modules(references: References, modules: Modules) -> set[Module]:
     """Return the modules whose variables a framework reads, including those that are joined to one by ``import *``."""
-    found = {module_of(each.file) for each in references.of_kind(Kind.VARIABLE) if each.name == "INSTALLED_APPS"}
+    found = {
+        module_of(each.file) for each in references.of_kind(DefinitionKind.VARIABLE) if each.name == "INSTALLED_APPS"
+    }
     for loader in references.with_attribute(_SETTINGS_LOADERS):
         found.update(*(modules.named(text.removesuffix(".py").replace("/", ".")) for text in loader.strings))
     links = [{source, each} for source, importers in references.star_importers.items() for each in importers]

@@ -21,7 +21,7 @@ _MODEL_NAMES = frozenset({"Column", "ForeignKey", "Model", "Relationship", "SQLM
 """The names that suggest that a class is a model. A model without any is a plain class, which only narrows less."""
 
 
-class Kind(Enum):
+class DefinitionKind(Enum):
     """The sorts of definitions. Each is used in its own way."""
 
     FUNCTION = auto()
@@ -48,7 +48,7 @@ class Definition:
     """A part of a project that can be edited and referred to by itself."""
 
     file: str
-    kind: Kind
+    kind: DefinitionKind
     node: ast.stmt | ast.expr
     """Its source, without the parts that are definitions of their own."""
     name: str = ""
@@ -59,7 +59,7 @@ class Definition:
     """The conditions under which an import of its module runs it."""
 
     def __str__(self) -> str:
-        if self.kind is Kind.TEMPLATE:
+        if self.kind is DefinitionKind.TEMPLATE:
             return self.file
         return f"{self.file}::{self._prefix}{self.name}" if self.name else self.location
 
@@ -195,7 +195,7 @@ class _Divider:
                     for handler in node.handlers:
                         yield from self.block(handler.body, (*conditions, handler.type or ast.Constant(None)))
                 case ast.FunctionDef() | ast.AsyncFunctionDef():
-                    yield Definition(self._file, Kind.FUNCTION, node, node.name, conditions=conditions)
+                    yield Definition(self._file, DefinitionKind.FUNCTION, node, node.name, conditions=conditions)
                 case ast.ClassDef():
                     yield from self._class(node, conditions)
                 case ast.Import() | ast.ImportFrom():
@@ -212,14 +212,20 @@ class _Divider:
         for member in node.body:
             names = _assigned_names(member)
             if isinstance(member, Function) and (is_model or member.name.startswith("test")):
-                yield Definition(self._file, Kind.METHOD, member, member.name, node.name)
+                yield Definition(self._file, DefinitionKind.METHOD, member, member.name, node.name)
             elif is_model and names:
                 is_property = last_name(getattr(member, "value", member)) == "property"
-                kind = Kind.METHOD if is_property else Kind.FIELD
+                kind = DefinitionKind.METHOD if is_property else DefinitionKind.FIELD
                 yield from (Definition(self._file, kind, member, name, node.name) for name in names)
             else:
                 rest.body.append(member)
-        yield Definition(self._file, Kind.MODEL if is_model else Kind.CLASS, rest, node.name, conditions=conditions)
+        yield Definition(
+            self._file,
+            DefinitionKind.MODEL if is_model else DefinitionKind.CLASS,
+            rest,
+            node.name,
+            conditions=conditions,
+        )
 
     def _import(self, node: ast.Import | ast.ImportFrom, alias: ast.alias, conditions: Conditions) -> Definition:
         single = copy.copy(node)
@@ -231,21 +237,25 @@ class _Divider:
             may_have_effects = bool(self._modules.children(self._modules.sources_of(node, self._file), alias.name))
         # An unused `from . import signals` is there for its effects, but an unused `import os` is a leftover.
         if name == "*" or (may_have_effects and name not in self._used_names):
-            return Definition(self._file, Kind.STATEMENT, single, conditions=conditions)
-        return Definition(self._file, Kind.IMPORT, single, name, conditions=conditions)
+            return Definition(self._file, DefinitionKind.STATEMENT, single, conditions=conditions)
+        return Definition(self._file, DefinitionKind.IMPORT, single, name, conditions=conditions)
 
     def _other(self, node: ast.stmt, conditions: Conditions) -> Iterator[Definition]:
         routes = _RouteExtractor()
         if "urlpatterns" in self._used_names:
             node = routes.visit(copy.deepcopy(node))
-        yield from (Definition(self._file, Kind.ROUTE, route, conditions=conditions) for route in routes.found)
+        yield from (
+            Definition(self._file, DefinitionKind.ROUTE, route, conditions=conditions) for route in routes.found
+        )
         names = _assigned_names(node)
         is_only_routes = names == ["urlpatterns"] and ast.unparse(node).endswith("= []")
         if is_only_routes or names == ["__all__"]:
             return
-        yield from (Definition(self._file, Kind.VARIABLE, node, name, conditions=conditions) for name in names)
+        yield from (
+            Definition(self._file, DefinitionKind.VARIABLE, node, name, conditions=conditions) for name in names
+        )
         if not names:
-            yield Definition(self._file, Kind.STATEMENT, node, conditions=conditions)
+            yield Definition(self._file, DefinitionKind.STATEMENT, node, conditions=conditions)
 
 
 class _RouteExtractor(ast.NodeTransformer):

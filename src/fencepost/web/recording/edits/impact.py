@@ -27,14 +27,27 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from fencepost.web.recording.edits import conventions, files
-from fencepost.web.recording.edits.definitions import Definition, Kind, definitions_in, differing, last_name, parse
+from fencepost.web.recording.edits.definitions import (
+    Definition,
+    DefinitionKind,
+    definitions_in,
+    differing,
+    last_name,
+    parse,
+)
 from fencepost.web.recording.edits.git import WorkingTree
 from fencepost.web.recording.edits.modules import Module, Modules, module_of
 from fencepost.web.recording.edits.references import References, template
 
-_MARKED = (Kind.FUNCTION, Kind.CLASS, Kind.MODEL, Kind.METHOD, Kind.ROUTE)
+_MARKED = (
+    DefinitionKind.FUNCTION,
+    DefinitionKind.CLASS,
+    DefinitionKind.MODEL,
+    DefinitionKind.METHOD,
+    DefinitionKind.ROUTE,
+)
 """The kinds that a request can be seen to use. The others count through their users."""
-_DATA = (Kind.MODEL, Kind.FIELD, Kind.TEMPLATE)
+_DATA = (DefinitionKind.MODEL, DefinitionKind.FIELD, DefinitionKind.TEMPLATE)
 
 
 @dataclass
@@ -85,14 +98,14 @@ class _Step:
     @property
     def state(self) -> Hashable:
         """A key that is equal for two steps if the same ones follow them."""
-        used = self.used if self.definition.kind is Kind.VARIABLE else self.used and self.used.kind
+        used = self.used if self.definition.kind is DefinitionKind.VARIABLE else self.used and self.used.kind
         return self.definition, used, self.is_through_data
 
     def to(self, definitions: Iterable[Definition]) -> list["_Step"]:
         is_through_data = self.is_through_data or self.definition.kind in _DATA
         return [_Step(each, self.edit, self.definition, is_through_data) for each in definitions]
 
-    def uses(self, *kinds: Kind) -> bool:
+    def uses(self, *kinds: DefinitionKind) -> bool:
         return self.used is not None and self.used.kind in kinds
 
 
@@ -159,12 +172,12 @@ class _Analysis:
         return [*(_Step(each, each) for each in current), *(_Step(each, each, is_former=True) for each in former)]
 
     def _edits_in_migration(self, definitions: Sequence[Definition]) -> list[_Step]:
-        migration = Definition(definitions[0].file, Kind.STATEMENT, definitions[-1].node)
+        migration = Definition(definitions[0].file, DefinitionKind.STATEMENT, definitions[-1].node)
         words = conventions.words_of_migration(definitions)
         self._impact.tables |= dict.fromkeys(words, migration.file)
         models = [
             model
-            for model in self._references.of_kind(Kind.MODEL)
+            for model in self._references.of_kind(DefinitionKind.MODEL)
             if conventions.is_named_in_migration(model, self._references.members_of(model), words)
         ]
         # `RunPython`, `RunSQL` and `op.execute` may change any table. Other operations name theirs in a string.
@@ -176,22 +189,22 @@ class _Analysis:
     def _follow(self, step: _Step) -> list[_Step]:
         """Take note of an affected definition of the application, and return the steps to what that affects."""
         definition = step.definition
-        if definition.kind is Kind.TEMPLATE:
+        if definition.kind is DefinitionKind.TEMPLATE:
             self._impact.templates.setdefault(definition.file, str(step.edit))
         elif definition.kind in _MARKED and not step.is_former:
             self._impact.code.setdefault(definition, str(step.edit))
             if not step.is_through_data:
                 self._impact.callers.add(definition)
         match definition.kind:
-            case Kind.FUNCTION | Kind.CLASS:
+            case DefinitionKind.FUNCTION | DefinitionKind.CLASS:
                 return step.to(self._callers_of(step))
-            case Kind.MODEL | Kind.METHOD | Kind.FIELD:
+            case DefinitionKind.MODEL | DefinitionKind.METHOD | DefinitionKind.FIELD:
                 return step.to(self._users_of_model(step))
-            case Kind.VARIABLE | Kind.IMPORT:
+            case DefinitionKind.VARIABLE | DefinitionKind.IMPORT:
                 return step.to(self._readers_of(step))
-            case Kind.STATEMENT:
+            case DefinitionKind.STATEMENT:
                 return step.to(self._targets_of(step))
-            case Kind.TEMPLATE | Kind.ROUTE:
+            case DefinitionKind.TEMPLATE | DefinitionKind.ROUTE:
                 return step.to(self._references.users_of(definition))
 
     def _callers_of(self, step: _Step) -> list[Definition]:
@@ -201,7 +214,7 @@ class _Analysis:
         if not is_view:  # `redirect("checkout")` does not call that view
             users += self._references.with_string(definition.name)
         if is_view or conventions.is_task(definition) or definition.name in self._unit_functions:
-            if definition.kind is Kind.CLASS:
+            if definition.kind is DefinitionKind.CLASS:
                 self._impact.views.add(definition)
             return users
         if names := conventions.names_in_templates(definition):
@@ -221,12 +234,12 @@ class _Analysis:
         definition = step.definition
         references = self._references
         users = references.users_of(definition)
-        if definition.kind is Kind.MODEL:
+        if definition.kind is DefinitionKind.MODEL:
             names = conventions.reverse_names(definition, references.members_of(definition))
             return users + references.with_attribute({definition.name, *names})
         model = [each for each in references.definitions.get(definition.file, ()) if each.name == definition.owner]
-        if definition.kind is Kind.FIELD:
-            return users if step.uses(Kind.MODEL) else model
+        if definition.kind is DefinitionKind.FIELD:
+            return users if step.uses(DefinitionKind.MODEL) else model
         return model if conventions.is_model_hook(definition) else users
 
     def _readers_of(self, step: _Step) -> list[Definition]:
@@ -238,7 +251,7 @@ class _Analysis:
         is_unread = all(user.name == definition.name for user in users) and not is_logger
         if module_of(definition.file) in self._settings_modules:
             self._escape(step, "is a setting")
-        elif definition.kind is Kind.VARIABLE and is_unread and not step.is_former:
+        elif definition.kind is DefinitionKind.VARIABLE and is_unread and not step.is_former:
             self._escape(step, "has readers that the source does not show")
         return users
 
@@ -252,7 +265,11 @@ class _Analysis:
         elif step.is_former:
             return []
         else:
-            kinds = [Kind.FUNCTION, Kind.CLASS] if step.used else [Kind.FUNCTION, Kind.CLASS, Kind.MODEL]
+            kinds = (
+                [DefinitionKind.FUNCTION, DefinitionKind.CLASS]
+                if step.used
+                else [DefinitionKind.FUNCTION, DefinitionKind.CLASS, DefinitionKind.MODEL]
+            )
             targets = [each for each in self._references.of_kind(*kinds) if each.name in statement.names]
         if not targets:
             self._escape(step, "runs on import")
@@ -262,7 +279,7 @@ class _Analysis:
         """Like ``_follow``. This code needs no marks, since pytest tells which of it a test uses."""
         definition = step.definition
         is_from_application = step.used is not None and not self._is_test_code(step.used.file)
-        if is_from_application and (step.is_through_data or step.uses(Kind.METHOD)):
+        if is_from_application and (step.is_through_data or step.uses(DefinitionKind.METHOD)):
             return []
         users = self._references.users_of(definition)
         edit = str(step.edit)
@@ -273,22 +290,22 @@ class _Analysis:
             users += [each for each in self._references.definitions[definition.file] if each.name == definition.owner]
         elif conventions.is_fixture(definition):
             self._impact.fixtures.setdefault(definition.name, edit)
-        elif definition.kind is Kind.CLASS or (definition.kind is Kind.FUNCTION and is_test):
+        elif definition.kind is DefinitionKind.CLASS or (definition.kind is DefinitionKind.FUNCTION and is_test):
             self._impact.tests.setdefault(str(definition), edit)
         elif decorators := conventions.registering_decorators(definition):
             self._escape(step, f"may be registered by @{last_name(decorators[0])}")
         elif not definition.name:
             self._escape(step, "runs on import")
-        elif not users and definition.kind is not Kind.IMPORT:
+        elif not users and definition.kind is not DefinitionKind.IMPORT:
             self._escape(step, "may be used by pytest")
         return step.to(users)
 
     def _templates_with(self, names: set[str]) -> list[Definition]:
-        return [each for each in self._references.with_attribute(names) if each.kind is Kind.TEMPLATE]
+        return [each for each in self._references.with_attribute(names) if each.kind is DefinitionKind.TEMPLATE]
 
     def _senders_in(self, subscription: ast.AST) -> list[Definition]:
         names = conventions.senders_of(subscription)
-        candidates = self._references.of_kind(Kind.MODEL, Kind.VARIABLE) if names else []
+        candidates = self._references.of_kind(DefinitionKind.MODEL, DefinitionKind.VARIABLE) if names else []
         return [each for each in candidates if each.name in names and conventions.is_sender(each)]
 
     @cached_property

@@ -12,7 +12,7 @@ from types import CodeType, ModuleType
 from typing import Any, Protocol
 
 from fencepost.program.attributes import patch_permanently
-from fencepost.web.recording.edits.definitions import Function, Kind, only_returns
+from fencepost.web.recording.edits.definitions import DefinitionKind, Function, only_returns
 from fencepost.web.recording.edits.impact import Impact
 
 MARKS = "_@fencepost_marks"
@@ -56,14 +56,14 @@ class MarkingLoader(SourceFileLoader):
             uses_only_data = definition not in impact.callers
             for place, node in definition.functions():
                 self._marks[_position_of(node)] = Mark(place, edit, uses_only_data, only_returns(node))
-            if definition.kind is Kind.ROUTE:
+            if definition.kind is DefinitionKind.ROUTE:
                 self._marks[_position_of(definition.node)] = Mark(str(definition), edit, uses_only_data)
 
     def get_code(self, _name: str) -> CodeType:
         return self.source_to_code(self.get_data(self.path), self.path)
 
     def source_to_code(self, data: bytes, path: str) -> CodeType:  # type: ignore[override]  # it gets only a file's bytes
-        """Compile a source with its marks. The trial of a fix calls this, too, to recognize the loaded functions."""
+        """Compile a source with its marks. The retest of a fix calls this, too, to recognize the loaded functions."""
         module = _Marker(self._marks).visit(ast.parse(data, path))
         return compile(module, path, "exec", dont_inherit=True)
 
@@ -72,7 +72,7 @@ class MarkingLoader(SourceFileLoader):
         super().exec_module(module)
         for definition in self._definitions:
             value = vars(module).get(definition.name)
-            if definition.kind not in (Kind.CLASS, Kind.MODEL) or not isinstance(value, type):
+            if definition.kind not in (DefinitionKind.CLASS, DefinitionKind.MODEL) or not isinstance(value, type):
                 continue
             edit = self._impact.code[definition]
             self._observer.note_model(value, edit)

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.web.recording.edits.definitions import Definition, Function, Kind, last_name
+from fencepost.web.recording.edits.definitions import Definition, DefinitionKind, Function, last_name
 from fencepost.web.recording.edits.files import is_path_of
 from fencepost.web.recording.edits.modules import Module, Modules, module_of
 
@@ -33,7 +33,7 @@ def template(file: str, text: str = "") -> Definition:
     code = " ".join(_TEMPLATE_CODE.findall(text))
     strings = [ast.Constant(each) for each in sorted(set(_QUOTED.findall(code)))]
     names = [ast.Name(each) for each in sorted(set(re.findall(r"\w+", _QUOTED.sub("", code))))]
-    return Definition(file, Kind.TEMPLATE, ast.List([*strings, *names], ast.Load(), lineno=1))
+    return Definition(file, DefinitionKind.TEMPLATE, ast.List([*strings, *names], ast.Load(), lineno=1))
 
 
 class References:
@@ -55,7 +55,7 @@ class References:
         self._by_attribute: defaultdict[str, list[Definition]] = defaultdict(list)
         self._by_string: defaultdict[str, list[Definition]] = defaultdict(list)
 
-        everything = self.of_kind(*Kind)
+        everything = self.of_kind(*DefinitionKind)
         for definition in everything:
             self._add_imports(definition)
         for symbol, bound in list(self._bound_modules.items()):
@@ -64,7 +64,7 @@ class References:
         for definition in everything:
             self._add_mentions(definition)
 
-    def of_kind(self, *kinds: Kind) -> list[Definition]:
+    def of_kind(self, *kinds: DefinitionKind) -> list[Definition]:
         return [each for definitions in self.definitions.values() for each in definitions if each.kind in kinds]
 
     def members_of(self, model: Definition) -> list[Definition]:
@@ -72,7 +72,7 @@ class References:
 
     def users_of(self, definition: Definition) -> list[Definition]:
         """Return the other definitions that may refer to one: by a variable, an attribute, or a path in a string."""
-        if definition.kind is Kind.TEMPLATE:
+        if definition.kind is DefinitionKind.TEMPLATE:
             return self.naming_file(definition.file)
         if not definition.name:
             return []
@@ -83,7 +83,9 @@ class References:
         for alias in aliases:
             holders = self._by_symbol[alias.module, _HELD]
             # With `render(page, {"conf": conf})`, a variable of `conf` matters only where its name is mentioned.
-            users += self.with_attribute([alias.name]) if holders and definition.kind is Kind.VARIABLE else holders
+            users += (
+                self.with_attribute([alias.name]) if holders and definition.kind is DefinitionKind.VARIABLE else holders
+            )
         return _in_order(user for user in users if user is not definition)
 
     def naming_file(self, file: str) -> list[Definition]:
@@ -100,7 +102,7 @@ class References:
         Templates and routes do not count, since their strings name pages.
         """
         users = self._by_string.get(text, ())
-        return _in_order(user for user in users if user.kind not in (Kind.TEMPLATE, Kind.ROUTE))
+        return _in_order(user for user in users if user.kind not in (DefinitionKind.TEMPLATE, DefinitionKind.ROUTE))
 
     def _with_aliases(self, original: _Symbol) -> list[_Symbol]:
         symbols = [original]
@@ -137,7 +139,7 @@ class References:
             self._by_string[text].append(definition)
         for name in set(_attributes_in(definition)):
             self._by_attribute[name].append(definition)
-        if definition.kind is not Kind.TEMPLATE:  # that sees only the objects that it is given
+        if definition.kind is not DefinitionKind.TEMPLATE:  # that sees only the objects that it is given
             for symbol in set(self._symbols_in(definition)):
                 self._by_symbol[symbol].append(definition)
 
@@ -189,7 +191,7 @@ def _inspected_by(call: ast.Call) -> list[ast.expr]:
 
 def _attributes_in(definition: Definition) -> Iterator[str]:
     is_class_attribute = bool(definition.owner) and not isinstance(definition.node, Function)
-    if definition.kind is Kind.TEMPLATE or is_class_attribute:  # as in `url = property(_get_url)`
+    if definition.kind is DefinitionKind.TEMPLATE or is_class_attribute:  # as in `url = property(_get_url)`
         yield from definition.names - {definition.name}
     yield from (node.attr for node in definition.nodes if isinstance(node, ast.Attribute))
     yield from (text.rpartition(".")[2] for text in definition.strings if _DOTTED_PATH.fullmatch(text))

@@ -7,11 +7,11 @@ from fencepost.program.attributes import patch_permanently
 from fencepost.web.adapters.patchers import find_replacements
 from fencepost.web.replay.effects import http, mail, mocks, named, tasks
 from fencepost.web.replay.effects.reporter import EffectReporter
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import EffectKind
 
 
-def report_effects(link: Link, named_effects: Mapping[str, object]) -> None:
+def report_effects(link: ExaminerLink, named_effects: Mapping[str, object]) -> None:
     """Install the hooks for the rest of this process. ``named_effects`` is the ini option ``fencepost_effects``."""
     reporter = EffectReporter(link)
     replacements = find_replacements()

@@ -15,14 +15,14 @@ from fencepost.program.attributes import patch_permanently
 from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.web.adapters.patchers import MOCK_MODULES
 from fencepost.web.adapters.stacks import request_stack
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Effect, EffectKind, MockedLock, QueuedTask
 
 
 class EffectReporter:
     """Sends the effects of a replay to the examiner, except those that are part of another effect."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: ExaminerLink) -> None:
         self.link = link
         self._is_within_effect = contextvars.ContextVar("is_within_effect", default=False)
 

@@ -15,7 +15,7 @@ from fencepost.web.replay.files.layers import ROOT, Changes, Originals, status_o
 MAX_LINKS = 40  # as in Linux
 
 
-class Use(Enum):
+class PathUse(Enum):
     """What a function does with a path."""
 
     READ = auto()
@@ -74,13 +74,13 @@ class Overlay:
             return None
         return self._without_links(path, follows=follows)
 
-    def locate(self, path: str, use: Use) -> str:
+    def locate(self, path: str, use: PathUse) -> str:
         """Return what to pass to the kernel in place of a resolved path."""
-        if use is Use.READ:
+        if use is PathUse.READ:
             return self._changes.locate(path)
-        if use in (Use.CREATE, Use.REPLACE):
+        if use in (PathUse.CREATE, PathUse.REPLACE):
             self._changes.prepare_creation(path)
-        if use in (Use.REMOVE, Use.REPLACE):
+        if use in (PathUse.REMOVE, PathUse.REPLACE):
             return self._changes.fetch_tree(path)
         return self._changes.fetch(path)
 

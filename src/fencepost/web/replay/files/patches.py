@@ -22,8 +22,8 @@ from fencepost.program.file_objects import CompleteScan
 from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.sandbox.audit import WRITING_FLAGS, open_by_full_path
-from fencepost.web.replay.files.overlay import Overlay, Use
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.files.overlay import Overlay, PathUse
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.locks import using_file_lock
 from fencepost.web.replay.messages import FileFailure, Sleeping
 
@@ -36,7 +36,7 @@ _NOT_EXPLORED = "and races in files are not explored"
 class _Parameter(NamedTuple):
     """A parameter of a function in ``os`` that takes a path."""
 
-    use: Use
+    use: PathUse
     follows: bool = True
     """Whether the function follows a link at the end of the path, unless it is told not to."""
     name: str = "path"
@@ -45,19 +45,19 @@ class _Parameter(NamedTuple):
 
 
 _MOVE = (
-    _Parameter(Use.REMOVE, follows=False, name="src", directory="src_dir_fd"),
-    _Parameter(Use.REPLACE, follows=False, name="dst", position=1, directory="dst_dir_fd"),
+    _Parameter(PathUse.REMOVE, follows=False, name="src", directory="src_dir_fd"),
+    _Parameter(PathUse.REPLACE, follows=False, name="dst", position=1, directory="dst_dir_fd"),
 )
 _PARAMETERS = {
-    **dict.fromkeys(("access", "getxattr", "listxattr", "stat", "statvfs"), (_Parameter(Use.READ),)),
-    **dict.fromkeys(("lstat", "readlink"), (_Parameter(Use.READ, follows=False),)),
-    **dict.fromkeys(("chmod", "chown", "removexattr", "setxattr", "truncate", "utime"), (_Parameter(Use.CHANGE),)),
-    **dict.fromkeys(("remove", "unlink"), (_Parameter(Use.CHANGE, follows=False),)),
+    **dict.fromkeys(("access", "getxattr", "listxattr", "stat", "statvfs"), (_Parameter(PathUse.READ),)),
+    **dict.fromkeys(("lstat", "readlink"), (_Parameter(PathUse.READ, follows=False),)),
+    **dict.fromkeys(("chmod", "chown", "removexattr", "setxattr", "truncate", "utime"), (_Parameter(PathUse.CHANGE),)),
+    **dict.fromkeys(("remove", "unlink"), (_Parameter(PathUse.CHANGE, follows=False),)),
     **dict.fromkeys(("rename", "replace"), _MOVE),
-    "rmdir": (_Parameter(Use.REMOVE, follows=False),),
-    "mkdir": (_Parameter(Use.CREATE, follows=False),),
-    "symlink": (_Parameter(Use.CREATE, follows=False, name="dst", position=1),),
-    "link": (_MOVE[0]._replace(use=Use.CHANGE), _MOVE[1]._replace(use=Use.CREATE)),
+    "rmdir": (_Parameter(PathUse.REMOVE, follows=False),),
+    "mkdir": (_Parameter(PathUse.CREATE, follows=False),),
+    "symlink": (_Parameter(PathUse.CREATE, follows=False, name="dst", position=1),),
+    "link": (_MOVE[0]._replace(use=PathUse.CHANGE), _MOVE[1]._replace(use=PathUse.CREATE)),
 }
 _MODULES_THAT_KEEP_FUNCTIONS = ("aiofiles.os", "glob", "tempfile")
 """Modules that refer to functions of ``os`` from closures, classes or default arguments."""
@@ -69,7 +69,7 @@ class FilePatches:
     Once created, they stay for this process and its forks. Create them after the sandbox.
     """
 
-    def __init__(self, overlay: Overlay, link: Link) -> None:
+    def __init__(self, overlay: Overlay, link: ExaminerLink) -> None:
         self._overlay = overlay
         self._link = link
         self._open_in_place = open_by_full_path  # the name in this module is about to be replaced
@@ -132,7 +132,7 @@ class FilePatches:
         self._last_path = path or self._last_path
         return path
 
-    def _locate(self, path: str, use: Use) -> str:
+    def _locate(self, path: str, use: PathUse) -> str:
         with self._lock, ignoring_files():
             return self._overlay.locate(path, use)
 
@@ -174,9 +174,9 @@ class FilePatches:
         resolved = self._resolve(path, dir_fd, follows=not flags & (os.O_NOFOLLOW | os.O_EXCL))
         if resolved is None:
             return self._open_in_place(path, flags, mode, dir_fd=dir_fd)
-        use = Use.CHANGE if flags & WRITING_FLAGS else Use.READ
+        use = PathUse.CHANGE if flags & WRITING_FLAGS else PathUse.READ
         with self._naming(path, resolved):
-            return posix.open(self._locate(resolved, Use.CREATE if flags & os.O_CREAT else use), flags, mode)
+            return posix.open(self._locate(resolved, PathUse.CREATE if flags & os.O_CREAT else use), flags, mode)
 
     def _open_file(
         self,

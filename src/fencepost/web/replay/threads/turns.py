@@ -26,7 +26,7 @@ from typing import Any, NoReturn
 
 from fencepost.program.attributes import patched
 from fencepost.web.data.obstacles import NotExamined
-from fencepost.web.replay.link import Link
+from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Sleeping
 from fencepost.web.replay.threads.frames import Frames, is_of_project, is_waiting, module_of, name_of, running_threads
 
@@ -38,7 +38,7 @@ LOOKS_FOR_END = 3000
 _STEP_MODULES = ("django.db.backends", "sqlalchemy.engine", "psycopg", "pg8000")
 
 
-class TurnTakingLink(Link):
+class TurnTakingLink(ExaminerLink):
     """A link on which a thread waits for its turn."""
 
     def __init__(self) -> None:

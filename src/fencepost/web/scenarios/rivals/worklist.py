@@ -23,7 +23,7 @@ from fencepost.web.scenarios.rivals.limits import at_limit
 from fencepost.web.scenarios.rivals.rival import RivalKind
 from fencepost.web.scenarios.rivals.rows import Measure, Usage
 from fencepost.web.scenarios.rivals.scarcity import Scarcity
-from fencepost.web.triage.baseline import Baseline, write_differently
+from fencepost.web.triage.baseline import SerialBaseline, write_differently
 from fencepost.web.triage.harm import Harm
 
 ALREADY_REFUSED = "a second request is refused even without a lower stock or limit"
@@ -38,7 +38,7 @@ class Worklist:
     Only damage can make a later contention needless. A note or an exception must not, since that might show damage.
     """
 
-    def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
+    def __init__(self, baseline: SerialBaseline, races: Sequence[HarmfulRace]) -> None:
         self.dismissals: Counter[Rule] = Counter()
         once = baseline.alone[0]
         self._part = baseline.parts[0]

@@ -1,4 +1,4 @@
-"""A *trial* repeats a job with some edits, to see whether they are a fix."""
+"""A *retest* repeats a job with some edits, to see whether they are a fix."""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
@@ -66,7 +66,7 @@ class Conduct:
 
 
 @dataclass(frozen=True)
-class Trial:
+class Retest:
     """The edits with which a job is repeated. It ends after the first stage that has an objection to them."""
 
     edits: Remedy
