@@ -9,106 +9,106 @@ from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import Goal, JobState
 from fencepost.web.data.options import Options
 from fencepost.web.service import pool as pools
-from fencepost.web.service.backlog import Backlog
+from fencepost.web.service.coordinator import Coordinator
 from fencepost.web.service.memory import Measurement, Pressure
-from tests.web.service.test_backlog import advance, drain, is_reached, note_of, offer, reviews_of, submit
+from tests.web.service.test_coordinator import advance, drain, is_reached, note_of, offer, reviews_of, submit
 
 
-def measure(backlog, *pressures):
+def measure(coordinator, *pressures):
     for pressure in pressures:
-        backlog.adapt_to_memory(mock.Mock(return_value=Measurement(pressure, pause_s=0)))
+        coordinator.adapt_to_memory(mock.Mock(return_value=Measurement(pressure, pause_s=0)))
 
 
-def release_one_fork(backlog):
-    measure(backlog, Pressure.TIGHT, Pressure.TIGHT, Pressure.NONE)
+def release_one_fork(coordinator):
+    measure(coordinator, Pressure.TIGHT, Pressure.TIGHT, Pressure.NONE)
 
 
 @pytest.mark.unit
 @pytest.mark.parametrize(("pressure", "jobs"), [(Pressure.TIGHT, 3), (Pressure.EXCEEDED, 1)])
 def test_the_tests_wait_sooner_near_the_budget(pressure, jobs):
-    backlog = Backlog(Options(processes=3))
-    measure(backlog, pressure)
+    coordinator = Coordinator(Options(processes=3))
+    measure(coordinator, pressure)
     for number in range(jobs):
-        assert is_reached(backlog, Goal.ROOM)
-        submit(backlog, str(number))
-    assert not is_reached(backlog, Goal.ROOM)
+        assert is_reached(coordinator, Goal.ROOM)
+        submit(coordinator, str(number))
+    assert not is_reached(coordinator, Goal.ROOM)
 
 
 @pytest.mark.unit
 def test_near_the_budget_a_job_ends_before_the_next_begins():
-    backlog = Backlog(Options())
-    submit(backlog, "a")
-    submit(backlog, "b")
-    measure(backlog, Pressure.TIGHT)
-    assert drain(backlog, stages=2) == ["a", "a", "b", "b"]
+    coordinator = Coordinator(Options())
+    submit(coordinator, "a")
+    submit(coordinator, "b")
+    measure(coordinator, Pressure.TIGHT)
+    assert drain(coordinator, stages=2) == ["a", "a", "b", "b"]
 
 
 @pytest.mark.unit
 def test_no_fork_is_released_while_waiting_for_a_job_may_help():
-    backlog = Backlog(Options())
-    reader = offer(backlog, "reader", "a")
-    submit(backlog, "a")
-    measure(backlog, Pressure.EXCEEDED, Pressure.EXCEEDED)
+    coordinator = Coordinator(Options())
+    reader = offer(coordinator, "reader", "a")
+    submit(coordinator, "a")
+    measure(coordinator, Pressure.EXCEEDED, Pressure.EXCEEDED)
 
     def measure_while_the_job_ends():
-        advance(backlog)
+        advance(coordinator)
         return Measurement(Pressure.EXCEEDED, pause_s=0)
 
-    backlog.adapt_to_memory(measure_while_the_job_ends)
+    coordinator.adapt_to_memory(measure_while_the_job_ends)
     assert not reader.close.called
-    assert not is_reached(backlog, Goal.ROOM)
-    measure(backlog, Pressure.EXCEEDED)
+    assert not is_reached(coordinator, Goal.ROOM)
+    measure(coordinator, Pressure.EXCEEDED)
     assert reader.close.called
-    assert is_reached(backlog, Goal.ROOM)
+    assert is_reached(coordinator, Goal.ROOM)
 
 
 @pytest.mark.unit
 @pytest.mark.parametrize(("endpoint", "omissions"), [("a", {"the reader GET /a"}), ("b", set())])
 def test_a_released_reader_is_reported_only_if_a_note_needs_it(endpoint, omissions):
-    backlog = Backlog(Options())
-    offer(backlog, "GET /a", "a")
-    release_one_fork(backlog)
-    submit(backlog, endpoint)
-    backlog.note_end_of_tests()
-    assert reviews_of(backlog) == {endpoint: []}
-    assert backlog.results().omissions == omissions
+    coordinator = Coordinator(Options())
+    offer(coordinator, "GET /a", "a")
+    release_one_fork(coordinator)
+    submit(coordinator, endpoint)
+    coordinator.note_end_of_tests()
+    assert reviews_of(coordinator) == {endpoint: []}
+    assert coordinator.results().omissions == omissions
 
 
 @pytest.mark.unit
 def test_a_note_that_cannot_wait_for_readers_is_reported():
-    backlog = Backlog(Options())
-    submit(backlog, "a")
-    backlog.put_back(backlog.take(0), JobState(is_examined=True, open_notes=[note_of("a")]))
-    release_one_fork(backlog)
-    assert reviews_of(backlog) == {"a": []}
-    assert backlog.results().omissions == {"the readers for a note at a"}
+    coordinator = Coordinator(Options())
+    submit(coordinator, "a")
+    coordinator.put_back(coordinator.take(0), JobState(is_examined=True, open_notes=[note_of("a")]))
+    release_one_fork(coordinator)
+    assert reviews_of(coordinator) == {"a": []}
+    assert coordinator.results().omissions == {"the readers for a note at a"}
 
 
-def run_suite(seed, options, after_test=lambda _backlog: None):
+def run_suite(seed, options, after_test=lambda _coordinator: None):
     """Submit requests with random footprints, and return the pairs that are raced, and the results."""
     rng = random.Random(seed)
-    backlog = Backlog(options)
+    coordinator = Coordinator(options)
     pairs = []
 
     def finish_jobs():
-        while not is_reached(backlog, Goal.END):
-            taken = backlog.take(0)
+        while not is_reached(coordinator, Goal.END):
+            taken = coordinator.take(0)
             footprint = None
             if taken.job.is_pair:
                 pairs.append(" with ".join(request.endpoint for request in taken.job.requests))
             else:
                 tables = rng.sample("abcdef", 2)
                 footprint = Footprint(read=frozenset(tables), changed=frozenset((table, "x") for table in tables))
-            backlog.put_back(taken, JobState(is_examined=True, is_finished=True, footprint=footprint))
+            coordinator.put_back(taken, JobState(is_examined=True, is_finished=True, footprint=footprint))
 
     with mock.patch.object(pools, "MAX_MEMBERS", 6):
         for number in range(16):
-            submit(backlog, str(number), checkpoints=[mock.Mock()])
+            submit(coordinator, str(number), checkpoints=[mock.Mock()])
             finish_jobs()
-            after_test(backlog)
-        backlog.note_end_of_tests()
+            after_test(coordinator)
+        coordinator.note_end_of_tests()
         finish_jobs()
-    return pairs, backlog.results()
+    return pairs, coordinator.results()
 
 
 @pytest.mark.unit
@@ -116,7 +116,9 @@ def run_suite(seed, options, after_test=lambda _backlog: None):
 def test_each_pair_of_a_large_budget_is_raced_or_reported_and_no_other_is_raced(seed):
     rng = random.Random(seed)
     expected, _ = run_suite(seed, Options())
-    raced, results = run_suite(seed, Options(), lambda backlog: rng.random() < 0.8 and release_one_fork(backlog))
+    raced, results = run_suite(
+        seed, Options(), lambda coordinator: rng.random() < 0.8 and release_one_fork(coordinator)
+    )
     assert results.omissions
     assert sorted([*raced, *(each.removeprefix("the pair ") for each in results.omissions)]) == sorted(expected)
 

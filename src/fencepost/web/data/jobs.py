@@ -3,7 +3,9 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from typing import NamedTuple
 
+from fencepost.findings.kinds import Symptom
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.obstacles import (
     Aborted,
@@ -25,6 +27,11 @@ Features = frozenset[Hashable]
 As in a fuzzer, a *feature* is one element of coverage: a line that reads or writes a table, the path of a request
 through such lines, or a pair of endpoints. A job is worth examining if it has a feature that no earlier job had.
 """
+
+
+def unique_features() -> Features:
+    """Return features that no other job has, for a job that must never count as redundant."""
+    return frozenset({object()})
 
 
 def features_of_pair(*requests: RecordedUnit) -> Features:
@@ -123,20 +130,28 @@ class OfferRefusal:
     recording: RecordedUnit
 
 
+class NoteCause(NamedTuple):
+    """A key that is equal for the repeats of a note, within one job and across jobs."""
+
+    place: str
+    hazard: str
+    symptom: Symptom
+    subject: str
+
+
 @dataclass(frozen=True, order=True, kw_only=True)
 class OpenNote:
-    """A note with wrong rows, which a reader may turn into an error. The most promising one is the least."""
+    """A job's request for readers, for a note with wrong rows. The most promising request sorts first."""
 
     has_right_row_count: bool
-    cause: tuple[str, ...]
-    """A key that is equal for repeats of the note."""
+    """Whether only values are wrong. A surplus or missing row is more likely to break a reader."""
+    cause: NoteCause
     requests: tuple[tuple[str, str, int], ...]
     """The test, the endpoint and the ordinal of each actor. Unlike the number of a job, they are repeatable."""
-    index: int
-    """Its index among the findings of its job."""
     tables: frozenset[str] = field(compare=False)
+    """The tables with wrong rows."""
     asked: frozenset[str] = field(compare=False)
-    """The endpoints that have followed it already."""
+    """The endpoints that the job has already run on those rows."""
 
 
 @dataclass(frozen=True)
@@ -144,8 +159,8 @@ class Review:
     """The last stage of a job with open notes. A channel to a branch of each reader is attached."""
 
     readers: Sequence[RecordedUnit] = ()
-    endpoints: Mapping[OpenNote, Sequence[str]] = field(default_factory=dict)
-    """The endpoints of the readers to ask about each note."""
+    endpoints: Mapping[NoteCause, Sequence[str]] = field(default_factory=dict)
+    """The endpoints of the readers to ask about each cause."""
 
 
 class Goal(Enum):
@@ -231,7 +246,7 @@ class JobState:
     is_finished: bool = False
     footprint: Footprint | None = None
     open_notes: Sequence[OpenNote] = ()
-    """The notes for its ``Review``, once that is the only stage left."""
+    """One note of each cause for its ``Review``, once that is the only stage left."""
     conduct: Conduct = field(default_factory=Conduct)
     """It stays empty without ``--fencepost-try-fixes``."""
 

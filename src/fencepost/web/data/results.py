@@ -263,6 +263,11 @@ class Results:
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
 
+    def supersede(self, old: Finding, new: Finding) -> None:
+        """Report a finding in place of an earlier one about the same race or crash."""
+        assert any(each is old for each in self.findings), "a finding is superseded only once"
+        self.findings = [new if each is old else each for each in self.findings]
+
     def attribute_to(self, test: str) -> None:
         """Take note that these are the results of one test."""
         for endpoint in self.endpoints.values():

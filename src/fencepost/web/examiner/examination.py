@@ -16,7 +16,7 @@ from fencepost.schedules.participant import STALL_TIMEOUT_S
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import Footprint
-from fencepost.web.data.jobs import OpenNote, Review
+from fencepost.web.data.jobs import NoteCause, Review
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
@@ -69,7 +69,8 @@ class Examination:
     ) -> None:
         self.footprint: Footprint | None = None
         """The footprint of the request, once its first stage has ended."""
-        self.open_notes: dict[OpenNote, Note[Any]] = {}
+        self.open_notes: dict[NoteCause, Note[Any]] = {}
+        """The most promising note of each cause."""
         self.conduct = Conduct()
         self._copy = copy
         self._options = options
@@ -154,14 +155,15 @@ class Examination:
         self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
 
     def review(self, review: Review, replayers: Sequence[Replayer]) -> None:
-        """Ask the readers about the open notes, and replace each finding of which one shows the harm."""
+        """Ask the readers about the open notes. If a reader shows harm, its finding supersedes the note."""
         readers = {
             each.recording.endpoint: Reader(each, self._copy, self._options.declarations, self._followers.prepare)
             for each in replayers
         }
-        for note, endpoints in review.endpoints.items():
-            asked = [readers[endpoint] for endpoint in endpoints]
-            self._results.findings[note.index] = self.open_notes[note].judged_by(asked, self._copy)
+        for cause, endpoints in review.endpoints.items():
+            note = self.open_notes[cause]
+            if finding := note.escalated_by([readers[endpoint] for endpoint in endpoints], self._copy):
+                self._results.supersede(note.finding, finding)
 
     def _result_of(self, part: ActorPart) -> EndpointResult:
         return self._results.endpoint(part.replayer.recording.endpoint)
@@ -171,7 +173,10 @@ class Examination:
             note_conduct(self.conduct, (scenario, name), testbed, parts)
 
     def _with_remedies(self, finding: Finding, run: RequestRun, remedies: Iterator[Remedy]) -> Finding:
-        """Add what retests need. The iterator does its work only if they do."""
+        """Return a finding with the remedies that ``--fencepost-try-fixes`` is to try.
+
+        ``remedies`` is lazy, so that a run without that flag does not pay for them.
+        """
         if not (self._options.tries_fixes and finding.has_consequence):
             return finding
         refusals = (each.response.refusal for each in reversed(run.statements))
@@ -279,13 +284,16 @@ class Examination:
         self._add_findings(races, explain)
 
     def _add_findings(self, found: Sequence[HarmfulT], explain: Callable[[HarmfulT], Finding]) -> None:
-        findings = self._results.findings
         for harmful in found:
             finding = explain(harmful)
             if is_open(harmful.harm):
-                note = Note(harmful, finding, explain)
-                self.open_notes[note.summary(len(findings), self._followers)] = note
-            findings.append(finding)
+                self._keep_for_review(Note(harmful, finding, explain, self._followers))
+            self._results.findings.append(finding)
+
+    def _keep_for_review(self, note: Note[Any]) -> None:
+        known = self.open_notes.get(note.summary.cause)
+        if known is None or note.summary < known.summary:
+            self.open_notes[note.summary.cause] = note
 
     def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording

@@ -2,10 +2,11 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Generic, TypeVar
 
 from fencepost.web.data.findings import Finding, Scenario
-from fencepost.web.data.jobs import OpenNote
+from fencepost.web.data.jobs import NoteCause, OpenNote
 from fencepost.web.data.rules import Rule
 from fencepost.web.execution.changes import without_times
 from fencepost.web.execution.database.copies import Copy
@@ -32,8 +33,12 @@ class Note(Generic[HarmfulT]):
     finding: Finding
     explain: Callable[[HarmfulT], Finding]
     """Returns the finding, with any regression test. The testbed must be set."""
+    followers: Followers
+    """The later requests of its own test, which have shown no harm."""
 
-    def summary(self, index: int, followers: Followers) -> OpenNote:
+    @cached_property
+    def summary(self) -> OpenNote:
+        """What the service needs in order to choose readers."""
         finding = self.finding
         incident = self.harmful.incident
         location = finding.diagnostic.location
@@ -42,20 +47,19 @@ class Note(Generic[HarmfulT]):
         requests = [part.replayer.recording for part in incident.parts]
         return OpenNote(
             has_right_row_count=not incident.has_wrong_row_count,
-            cause=(place, hazard, finding.symptom, finding.subject),
+            cause=NoteCause(place, hazard, finding.symptom, finding.subject),
             requests=tuple((each.test, each.endpoint, each.ordinal) for each in requests),
-            index=index,
             tables=incident.wrong_tables,
-            asked=frozenset({requests[0].endpoint, *(each.recording.endpoint for each in followers.replayers)}),
+            asked=frozenset({requests[0].endpoint, *(each.recording.endpoint for each in self.followers.replayers)}),
         )
 
-    def judged_by(self, readers: Iterable[Reader], copy: Copy) -> Finding:
-        """Return the finding for the first reader that shows harm, or else the note."""
+    def escalated_by(self, readers: Iterable[Reader], copy: Copy) -> Finding | None:
+        """Return a new finding for the first reader that shows harm, if one does."""
         incident = self.harmful.incident
         failures = (reader.failure_after(incident, self.harmful.run) for reader in readers)
         failure = next(filter(None, failures), None)
         if failure is None:
-            return self.finding
+            return None
         # The place and the regression test must not depend on the rows that were added for the reader.
         run = replace(failure.run, testbed=incident.testbed)
         harmful = replace(self.harmful, harm=failure.harm, run=run, reference=failure.reference)

@@ -110,7 +110,7 @@ class Examiner:
 
         for follower in followers.replayers:  # the job may now wait for as long as the tests run
             follower.close()
-        state.open_notes = list(examination.open_notes)
+        state.open_notes = [note.summary for note in examination.open_notes.values()]
         review, checkpoints = yield self._for_report(state, job)
         readers = [Replayer(*each) for each in zip(review.readers, checkpoints, strict=True)]
         try:

@@ -23,8 +23,8 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.edits import Edit, Remedy, SourceEdit, UniqueConstraint
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
-from fencepost.web.data.jobs import Features, FixProgress, Job, JobState
-from fencepost.web.data.results import Competition, Fix, Fixes, Rejection
+from fencepost.web.data.jobs import Features, FixProgress, Job, JobState, unique_features
+from fencepost.web.data.results import Competition, Fix, Fixes, Rejection, Results
 from fencepost.web.data.retests import Bug, Retest
 from fencepost.web.data.units import words_in
 from fencepost.web.execution.changes import NULL, Change, ChangeType
@@ -83,7 +83,7 @@ class FixSearch:
     def __init__(self) -> None:
         self.fixes = Fixes()
         self.progress: FixProgress | None = None
-        self.released: set[str] = set()
+        self._released: set[str] = set()
         """The endpoints of the jobs that were given up for lack of memory."""
         self._cases: list[_Case] = []
         self._retests: _Retests[None] | None = None
@@ -95,7 +95,7 @@ class FixSearch:
 
     def release_one(self) -> None:
         case = next(case for case in reversed(self._cases) if case.checkpoints)
-        self.released.update(case.job.pair)
+        self._released.update(case.job.pair)
         case.release()
 
     def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
@@ -117,6 +117,10 @@ class FixSearch:
         if self._retests is None:
             self._retests = self._search([each for each in findings if each.is_harmful])
         return next(self._retests, [])
+
+    def report_to(self, results: Results) -> None:
+        results.fixes = self.fixes
+        results.omissions.update(f"the search for fixes at {endpoint}" for endpoint in self._released)
 
     def _search(self, reported: list[Finding]) -> _Retests[None]:
         bugs = dict.fromkeys(map(Bug.of, sorted(reported, key=_turn)))
@@ -178,8 +182,8 @@ class FixSearch:
         for case, retest in retests.items():
             if known := case.known_failure(retest):
                 states[case] = known
-            else:  # a feature of its own keeps the job from counting as redundant
-                jobs[case] = replace(case.job, retest=retest, features=frozenset({object()}))
+            else:
+                jobs[case] = replace(case.job, retest=retest, features=unique_features())
         if jobs:
             yield [(job, list(map(branch_of, case.checkpoints))) for case, job in jobs.items()]
         for case, job in jobs.items():

@@ -15,7 +15,7 @@ Invariants
 import threading
 import time
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from fencepost.base.host.memory import memory_by_session
 from fencepost.web.data.options import Options
@@ -46,6 +46,16 @@ class Measurement(NamedTuple):
 
     pressure: Pressure
     pause_s: float
+
+
+class ForkHolder(Protocol):
+    """A part of the service that keeps idle forks."""
+
+    @property
+    def idle_forks(self) -> int: ...
+
+    def release_one(self) -> None:
+        """End the fork that is needed least, and report later what had to be left out without it."""
 
 
 class Meter:

@@ -60,8 +60,8 @@ class Member:
     checkpoint: Channel
     """The channel to the checkpoint itself, from which each pair gets a new branch."""
     is_other_payload: bool
-    footprint: Footprint | None = None
-    """Its footprint, once a replay has run."""
+    """Whether it is only a variation of another request, and so adds nothing to the budget of pairs."""
+    footprint: Footprint
     is_released: bool = False
     """Whether its checkpoint was closed for lack of memory. Its pairs are still chosen, but cannot be raced."""
 
@@ -130,7 +130,6 @@ class Pool:
 
     def add(self, member: Member) -> Iterator[Choice]:
         """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
-        assert member.footprint is not None  # without one, a request does not get here
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
             if not (entry.is_partner and earlier.is_partner) and _conflicts(entry, earlier):
@@ -192,8 +191,6 @@ class Pool:
 def _contested_by(accepted: Member, other: Member) -> Column | None:
     if not asks_for_something_else(accepted.recording, other.recording):
         return None
-    assert accepted.footprint is not None  # without one, a request does not join the pool
-    assert other.footprint is not None
     return contested_column(accepted.footprint, other.recording, other.footprint)
 
 

@@ -40,7 +40,8 @@ from fencepost.web.data.obstacles import InternalFailure, NotExamined, Unsupport
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Results
 from fencepost.web.replay.limits import NICENESS
-from fencepost.web.service.backlog import Backlog, OpenJob
+from fencepost.web.service.backlog import OpenJob
+from fencepost.web.service.coordinator import Coordinator
 from fencepost.web.service.launcher import start_module
 from fencepost.web.service.memory import Measurement, Meter
 
@@ -53,7 +54,7 @@ class Service:
     def __init__(self, directory: Path, options: Options) -> None:
         self._directory = directory
         self._options = options
-        self._backlog = Backlog(options)
+        self._coordinator = Coordinator(options)
         self._meter = Meter(options)
         self._examiners: list[subprocess.Popen[bytes]] = []
         self._idle_examiners: dict[int, Channel | None] = {}
@@ -87,26 +88,26 @@ class Service:
     def _reply(self, message: object, checkpoints: list[Channel]) -> object:
         match message:
             case IsWanted():
-                return self._backlog.is_wanted(message)
+                return self._coordinator.is_wanted(message)
             case IsKnown():
-                return self._backlog.is_known(message.features)
+                return self._coordinator.is_known(message.features)
             case Job():
                 self._meter.add(*message.requests, *message.followers)
-                self._backlog.add(message, checkpoints)
+                self._coordinator.add(message, checkpoints)
             case OfferReader():
                 self._meter.add(message.recording)
-                self._backlog.add_reader(message.recording, checkpoints[0])
+                self._coordinator.add_reader(message.recording, checkpoints[0])
             case OfferRefusal():
                 self._meter.add(message.recording)
-                self._backlog.add_refusal(message.recording, checkpoints[0])
+                self._coordinator.add_refusal(message.recording, checkpoints[0])
             case Results():
-                self._backlog.add_results(message)
+                self._coordinator.add_results(message)
             case TestsEnded():
-                self._backlog.note_end_of_tests()
+                self._coordinator.note_end_of_tests()
             case Await():
-                return self._backlog.wait(message)
+                return self._coordinator.wait(message)
             case Collect():
-                return self._backlog.results()
+                return self._coordinator.results()
         return None
 
     def _watch_memory(self) -> None:
@@ -115,10 +116,10 @@ class Service:
             return self._meter.read()
 
         while True:
-            self._backlog.adapt_to_memory(measure)
+            self._coordinator.adapt_to_memory(measure)
 
     def _free_memory_if_short(self) -> None:
-        if not self._backlog.is_short_of_memory:
+        if not self._coordinator.is_short_of_memory:
             return
         with self._idle_lock:
             for examiner in filter(None, self._idle_examiners.values()):
@@ -127,7 +128,7 @@ class Service:
 
     def _feed_examiner(self, number: int) -> None:
         while True:
-            taken = self._backlog.take(number)
+            taken = self._coordinator.take(number)
             with self._idle_lock:
                 examiner = self._idle_examiners.pop(number, None)
             try:
@@ -146,7 +147,7 @@ class Service:
             with self._idle_lock:
                 self._idle_examiners[number] = examiner
             self._free_memory_if_short()
-            self._backlog.put_back(taken, state)
+            self._coordinator.put_back(taken, state)
 
     def _start_examiner(self) -> Channel:
         """Start an examiner, and the PostgreSQL server for the first one. Neither starts before it is needed."""
