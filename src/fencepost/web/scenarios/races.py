@@ -47,7 +47,7 @@ class HarmfulRace:
         """The race without a later request. A request that was refused in it may count as not having run."""
         first, second = parts = self.baseline.parts
         correct: list[tuple[ActorPart, ...]] = [(first, second), (second, first)]
-        if not all(self.baseline.accepted(self.run)):
+        if not self.baseline.accepts_both(self.run):
             correct += [(first,), (second,)]
         schedule = tuple(actor for actor in self.run.execution.schedule if actor < len(parts))
         return Incident(self.harm, self.run.testbed, parts, schedule, list(dict.fromkeys(correct)))
@@ -345,5 +345,5 @@ class RequestRace:
                 return False
             if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
                 run = self.testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
-                return all(baseline.accepted(run))
+                return baseline.accepts_both(run)
         return False

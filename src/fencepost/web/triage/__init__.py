@@ -4,23 +4,51 @@ Most such outcomes hurt nobody. Two clicks on "delete" may give a 500, say, wher
 triage takes two steps:
 
 1. It names the *symptom*, by comparing the responses, rows and effects with those of the nearest correct run
-   (``races.py``, ``crashes.py``). If there is none, it names the rule that dismisses the outcome.
-2. It looks for *evidence* of a consequence (``evidence.py``). With that, the symptom is an error, and otherwise a note.
-
-The invariants are:
-
-- Nothing is dropped in silence. Each rejected outcome yields a ``Harm``, or a ``Rule`` by which the caller counts it.
-- A harm is a note until ``Harm.shown_by`` gives it a proof, or the user raises its symptom.
-- A guess may rank a harm, but only a proof or the user may dismiss one. What is set aside as a log for its name is
-  compared in a second pass. Only the user's declarations, and Django's session tables, are left out for good.
-- A harm that one of the ``EXCUSES`` ranks gives way to any other, and no later request is asked about it.
-- ``accepted-twice`` needs a serial run that refuses one request, and two requests that each go through with it.
-- A harm keeps all of its ``extra`` and ``missing`` changes, so that a later request can still change its rank.
+   (``races.py``, ``crashes.py``). If there is no symptom, it names the rule that dismisses the outcome.
+2. It looks for *evidence* of a consequence (``evidence.py``). With evidence, the symptom is an *error*, which fails the
+   run. Otherwise it is a *note*.
 
 For example, a view closes an order unless it is closed, and then inserts a row. Two clicks insert two. If the row only
 says "closed", it is a record of the change, and that is a note. If it has an amount or a carrier, someone has gained a
 payment or a shipment, and that is an error.
 
-The reverse was tried and given up: if every outcome is an error unless a rule excuses it, each application needs new
-excuses, and those hide the bugs of the next one.
+The reverse does not work: if every outcome is an error unless a rule excuses it, each application needs new excuses,
+and those hide the bugs of the next one.
+
+Terms
+-----
+actor
+    The number of a request in a run: 0 for request A, and 1 for request B. In a *double submit*, both are the same.
+alone, serial
+    The correct runs: one request by itself, or one after the other. All runs begin with the same rows.
+change
+    A new row, a deleted row or a changed cell. A change is *extra* if the nearest correct run lacks it, and *missing*
+    if only that run has it. A counter that ends at 1 instead of 2 has one of each. Any time from the clock is ``TIME``.
+outline
+    The status of a response, with the target of a redirect.
+accepted, refused
+    A request is accepted if it gets the response that it gets alone. It is refused if it gets another one, with which
+    it does no work in a serial run; see ``baseline.py``.
+effect
+    A mail, a queued task, or a call of an outside service.
+subject
+    The table or the effect that a finding is about. It is part of the key of an accepted finding, so it must not depend
+    on the schedule.
+log
+    A table that is named like one, and that no request reads before it inserts. ``changes`` leaves out its new rows,
+    except in a run ``with_logs``.
+excuse
+    A rule for an outcome that correct code often has; see ``EXCUSES``. It makes a note of the lowest rank.
+
+``values.py`` has the terms for single values and rows, such as *typed*, *computed* and *record*.
+
+Invariants
+----------
+- Nothing is dropped in silence. Each rejected outcome yields a ``Harm``, or a ``Rule`` by which the caller counts it.
+- A harm is a note until ``Harm.shown_by`` gives it a proof, or the user raises its symptom.
+- A guess may rank a harm, but only a proof or the user may dismiss one. So the logs are compared in a second pass. Only
+  the user's declarations, and Django's session tables, are left out for good.
+- An excused harm gives way to any other, and no later request is asked about it.
+- ``accepted-twice`` needs a serial run that refuses one request, and two requests that each go through with it.
+- A harm keeps all of its ``extra`` and ``missing`` changes, so that a later request can still change its rank.
 """

@@ -13,7 +13,7 @@ from typing import Self
 
 from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
-from fencepost.web.data.units import Ending, Words
+from fencepost.web.data.units import Ending, Outcome, Words
 from fencepost.web.execution.actors import ActorPart, ActorResult
 from fencepost.web.execution.changes import Changes, ChangeType, distance, without_times
 from fencepost.web.execution.testbed import RequestRun
@@ -32,22 +32,26 @@ class QuietRefusal:
     random_words: int
     """How many more it says, which differ each time."""
     refusal: Words
+    """The words that it says when it is refused."""
 
     @property
     def is_recognizable(self) -> bool:
+        """Whether the refusal lacks a usual word, or has more new words than random ones would explain."""
         return not self.usual <= self.refusal or self._has_surplus(self.refusal)
 
     def is_absent_from(self, words: Words) -> bool:
         """Return whether a body with these words is a success.
 
-        The loser of a race may be refused in yet other words, and the winner may report another count.
+        Let the usual body be "booked, 4 seats left", and the refusal "sold out". In a race, "booked, 3 seats left" is a
+        success, since it has most of the usual words. "Try again" is none, although it has no word of the refusal.
         """
         signs_of_success = self.usual - self.refusal
-        if words & (self.refusal - self.usual):
+        signs_of_refusal = self.refusal - self.usual
+        if words & signs_of_refusal:
             return False
         if signs_of_success:
             return len(words & signs_of_success) > len(signs_of_success) / 2
-        return not self._has_surplus(words)
+        return not self._has_surplus(words)  # a refusal is the usual page with a message added
 
     def _has_surplus(self, words: Words) -> bool:
         return len(words - self.usual) > self.random_words
@@ -101,13 +105,14 @@ def words_of(served: ActorResult) -> Words:
 
 
 def _writes_nothing(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
-    """Return whether the second request of a serial run leaves the data alone.
+    """Return whether the second request of a serial run skips its work. ``usual_answer`` describes the arguments.
 
-    Even a refusal may write a session, a log, or the time of the last visit. But it skips some write.
+    The rows do not prove that, since a request may store the same title again. Nor must all writes be absent, since
+    even a refusal may write a log, or the time of the last visit. So the request must make fewer writes than alone.
     """
-    if without_times(serial.changes) != without_times(other.changes):
-        return False
-    return _count_writes(serial, actor) < max(_count_writes(alone, 0), 1)  # none are seen within a function
+    leaves_rows_of_first = without_times(serial.changes) == without_times(other.changes)
+    usual_writes = max(_count_writes(alone, 0), 1)  # the writes within a function of the database are not seen
+    return leaves_rows_of_first and _count_writes(serial, actor) < usual_writes
 
 
 def _count_writes(run: RequestRun, actor: int) -> int:
@@ -125,11 +130,17 @@ class SerialBaseline:
     serial: Sequence[RequestRun]
     """A then B, and B then A."""
     answers: Sequence[UsualAnswer]
+    """What A answers by itself, and what B does."""
 
     @property
     def recording(self) -> RecordedUnit:
         """The recording of A."""
         return self.parts[0].replayer.recording
+
+    @property
+    def second_response(self) -> Outcome | None:
+        """The response that B gets after A."""
+        return self.serial[0].results[1].response
 
     @cached_property
     def repeats(self) -> dict[ActorPart, RequestRun]:
@@ -142,12 +153,16 @@ class SerialBaseline:
         return runs
 
     def refuses_repeat(self, actor: int) -> bool:
+        """Return whether a request gets another response than usual if it follows itself."""
         run = self.repeats.get(self.parts[actor])
         return run is not None and not self.answers[actor].is_given_by(run.results[1])
 
     def accepted(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it got the response that it gets by itself."""
         return [answer.is_given_by(result) for answer, result in zip(self.answers, run.results, strict=False)]
+
+    def accepts_both(self, run: RequestRun) -> bool:
+        return all(self.accepted(run))
 
     def refused(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it may count as not having run.
@@ -167,22 +182,28 @@ class SerialBaseline:
 
     @property
     def refuses_second(self) -> bool:
-        return not any(all(self.accepted(run)) for run in self.serial)
+        """Whether the requests rule each other out: no serial order accepts both."""
+        return not any(map(self.accepts_both, self.serial))
 
     def accepts_too_many(self, run: RequestRun) -> bool:
-        return all(self.accepted(run)) and self.refuses_second
+        return self.accepts_both(run) and self.refuses_second
+
+    def logs_in_too_often(self, run: RequestRun) -> bool:
+        return run.logins > self.serial[0].logins
 
     @property
     def is_for_siblings(self) -> bool:
         """Whether each request changes or deletes a row that the other one does not, in the same table.
 
-        If a serial run refuses the second of those, a rule spans the rows, as that a team must keep one admin.
+        For example, each request removes another admin of a team. If a serial run refuses the second request, the
+        application has a rule that spans those rows: a team must keep one admin.
         """
         ours = _existing_rows_written(self.alone[0])
         theirs = _existing_rows_written(self.alone[1])
         return not {table for table, _ in ours - theirs}.isdisjoint(table for table, _ in theirs - ours)
 
     def nearest(self, changes: Changes) -> RequestRun:
+        """Return the serial run that differs from these changes in the fewest cells and rows."""
         return min(self.serial, key=lambda run: distance(run.changes, changes))
 
     def with_logs(self) -> Self:

@@ -1,4 +1,4 @@
-"""Names the symptom of a crash."""
+"""Names the symptom of a crash. The package defines the terms."""
 
 from collections import Counter
 from dataclasses import dataclass, replace
@@ -25,6 +25,7 @@ from fencepost.web.triage.harm import (
     Judgment,
     as_broken,
     as_violation,
+    check_judgment,
     first_written,
     is_broken,
     lost_effects,
@@ -54,6 +55,7 @@ class CrashRuns:
 
     @property
     def may_count_twice(self) -> bool:
+        """Whether the outcome of two whole requests is correct, too. That holds for a user's retry, not a queue's."""
         return not self.recording.delivery.retry.is_automatic
 
     def with_logs(self) -> Self:
@@ -69,12 +71,14 @@ class CrashRuns:
 def judge_crash(runs: CrashRuns) -> Judgment | None:
     """Judge a crash, or return None if its outcome is correct. An invariant must hold even before the retry."""
     judgment = _judge_outcome(runs)
+    check_judgment(judgment)
     broken = [run for run in (runs.crashed, runs.retried) if run.violations]
     return as_violation(judgment, broken[0]) if broken else judgment
 
 
 def _judge_outcome(runs: CrashRuns) -> Judgment | None:
-    harm = _judge(runs)
+    """Look for a symptom without the logs, and then with them. What shows only in a log is at most a note."""
+    harm = _worst_symptom(runs)
     if harm is None or harm.is_excused:
         in_logs = _harm_to_rows(runs.with_logs())
         if in_logs and not _is_atomic(runs.with_logs()):
@@ -85,7 +89,9 @@ def _judge_outcome(runs: CrashRuns) -> Judgment | None:
     return replace(harm, rule=Rule.FAILED_LOGIN) if _is_failed_login(runs) else harm
 
 
-def _judge(runs: CrashRuns) -> Harm | None:
+def _worst_symptom(runs: CrashRuns) -> Harm | None:
+    """Return the most severe symptom of a crash, with its proof if there is one."""
+
     def proven(harm: Harm | None) -> Harm | None:
         if harm is None or harm.is_excused:
             return harm
@@ -102,26 +108,33 @@ def _judge(runs: CrashRuns) -> Harm | None:
 
 
 def _is_atomic(runs: CrashRuns) -> bool:
-    """Return whether a crash has left all of the rows, or has left none and the retry is told that it has failed.
-
-    A view may mark an event as handled in Redis, and crash before its transaction. If the retry then answers 200 and
-    stores nothing, the event is lost.
-    """
+    """Return whether a crash has stored all rows or none, and so has an excuse for what its retry leaves."""
     if not runs.crashed.changes:
-        return runs.retried.outlines[-1] != runs.once.outlines[0]
-    return runs.may_count_twice and not runs.once.changes - runs.crashed.changes
+        # A view marks an event as handled in Redis, and crashes before its transaction. If the retry then answers 200
+        # and stores nothing, the event is lost without anybody knowing, and that has no excuse.
+        retry_looks_successful = runs.retried.outlines[-1] == runs.once.outlines[0]
+        return not retry_looks_successful
+    has_stored_all = not runs.once.changes - runs.crashed.changes
+    return has_stored_all and runs.may_count_twice  # a task must cope with being delivered again after its commit
 
 
 def _is_failed_login(runs: CrashRuns) -> bool:
+    """Return whether a login has crashed after it used up something like a one-time code.
+
+    The retry is then refused, and the user asks for a new code. A sign-up is different, since it leaves new rows.
+    """
     changes = runs.crashed.changes
-    has_used_code = bool(runs.once.results[0].logins and changes and not inserted_tables(changes))
-    return has_used_code and not runs.retried.results[-1].has_failed
+    is_login = runs.once.results[0].logins > 0
+    has_only_changed_old_rows = bool(changes) and not inserted_tables(changes)
+    retry_has_server_error = runs.retried.results[-1].has_failed
+    return is_login and has_only_changed_old_rows and not retry_has_server_error
 
 
 def _may_break(runs: CrashRuns) -> bool:
-    """Return whether a crash leaves something that can break later requests.
+    """Return whether a crash leaves something that can break later requests for good.
 
-    If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
+    That is a part of its rows, or an entry in a cache that never expires, such as a lock. Otherwise only the session
+    can make the retry differ, and a session does not last.
     """
     changes = runs.crashed.changes
     is_halfway = bool(changes) and changes != runs.once.changes
@@ -131,7 +144,8 @@ def _may_break(runs: CrashRuns) -> bool:
 def _as_broken_by_crash(harm: Harm | None, runs: CrashRuns) -> Harm:
     """Return the harm of a crash that breaks the endpoint.
 
-    If the request has set a flag that it would have cleared again, that is the cause.
+    If the request has set a flag that it would have cleared again, such as ``is_exporting``, the finding is about the
+    table of that flag.
     """
     crashed = runs.crashed
     broken = as_broken(harm if harm and not harm.is_excused else None, crashed)
@@ -143,44 +157,53 @@ def _as_broken_by_crash(harm: Harm | None, runs: CrashRuns) -> Harm:
 
 
 def _harm_to_rows(runs: CrashRuns) -> Harm | None:
+    """Return the symptom in the rows after the retry, if they are wrong."""
     changes, once, twice = (run.changes for run in (runs.retried, runs.once, runs.twice))
     if changes == once or (runs.may_count_twice and changes == twice):
         return None
-    counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
-    expected = twice if runs.may_count_twice and counts_as_second else once
-    extra, missing = changes - expected, expected - changes
+    # If the rows are those of two requests but for a `view_count`, the finding is about that, and not about the rest.
+    is_nearly_twice = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
+    expected = twice if runs.may_count_twice and is_nearly_twice else once
+    extra = changes - expected
+    missing = expected - changes
 
     def harm(symptom: Symptom, run: RequestRun, about: Changes) -> Harm:
         return Harm(symptom, first_written(run, tables_of(about)), extra, missing)
 
     unwritten = without_values(once) - without_values(changes)
     if lost := Counter(change for change in without_times(missing) if Change(change.verb, *change.cell) in unwritten):
-        return harm(Symptom.HALF_DONE, runs.once, lost)
+        return harm(Symptom.HALF_DONE, runs.once, lost)  # an order is paid, but has no receipt
     if numbers := Counter(change for change in extra if change.is_quantity):
-        return harm(Symptom.APPLIED_TWICE, runs.once, numbers)
+        return harm(Symptom.APPLIED_TWICE, runs.once, numbers)  # the stock has dropped by two for one order
     if extra:
-        return harm(Symptom.LEFTOVERS, runs.retried, extra)
+        return harm(Symptom.LEFTOVERS, runs.retried, extra)  # an order without lines lies beside the complete one
     return harm(Symptom.HALF_DONE, runs.once, missing)
 
 
 def _harm_to_outside(runs: CrashRuns) -> Harm | None:
+    """Return the symptom in the effects of a crash and its retry, compared with those of one whole request."""
     crashed, retried, once = runs.crashed, runs.retried, runs.once
-    if runs.may_count_twice and crashed.changes == once.changes and retried.changes != once.changes:
-        return None  # the retry counts as a second request, as it would if only the response had been lost
+    had_stored_all = crashed.changes == once.changes
+    retry_is_second_request = runs.may_count_twice and had_stored_all and retried.changes != once.changes
+    if retry_is_second_request:  # two comments and two mails, as if only the first response had been lost
+        return None
+
     attempts = [Attempt(calls) for calls in retried.effect_calls]
     repeated = surplus_effects(retried, attempts, once)
     was_rolled_back = any(statement.is_abandoned and statement.effects.writes for statement in crashed.statements)
     for effect in sorted(repeated, key=lambda each: (each.is_guess, each.kind is not EffectKind.CALL)):
-        if effect.kind is EffectKind.CALL:  # a transaction cannot help with this; an idempotency key can
+        if effect.kind is EffectKind.CALL:  # a second charge; a transaction cannot help, but an idempotency key can
             return Harm(Symptom.EFFECT_TWICE, effect.call.name, effect=effect)
-        if was_rolled_back:
+        if was_rolled_back:  # a mail or a task for an order that has never existed
             return Harm(Symptom.EFFECT_BEFORE_COMMIT, effect.call.name, effect=effect)
-        if effect.kind is EffectKind.MAIL and crashed.changes != once.changes:
+        if effect.kind is EffectKind.MAIL and not had_stored_all:  # a reminder goes out before it is marked as sent
             return Harm(Symptom.MAIL_TWICE, effect.call.name, effect=effect)
     if lost := lost_effects(retried, attempts, once):
         return Harm(Symptom.EFFECT_LOST, lost[0].call.name, effect=lost[0])
     if not repeated:
         return None
+
+    # Nothing was rolled back, and a task or a mail is merely sent again. Delivery at least once does that, too.
     effect = min(repeated, key=lambda each: each.kind is EffectKind.MAIL)
     symptom = Symptom.MAIL_TWICE if effect.kind is EffectKind.MAIL else Symptom.EFFECT_TWICE
     return Harm(symptom, effect.call.name, effect=effect, rule=Rule.REQUEUED)

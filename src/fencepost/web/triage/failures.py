@@ -70,6 +70,10 @@ def locked_by(statement: Statement) -> str:
 
 
 def _failure(run: RequestRun, actor: int, error: str) -> Failure:
+    """Trace an exception back to the statement that the database has refused.
+
+    If there is none, as with ``DoesNotExist``, the application itself has tripped over a row that has changed.
+    """
     exception = error.partition(":")[0]
     refused = [each for each in run.statements if each.actor == actor and each.response.error]
     if not refused:
@@ -89,9 +93,10 @@ def _failure(run: RequestRun, actor: int, error: str) -> Failure:
 
 
 def _lock_orders(run: RequestRun, victim: Statement) -> tuple[LockOrder, ...]:
-    """Return the two sides of a deadlock.
+    """Return the two sides of a deadlock, or nothing if the statements do not show them.
 
-    Each actor waits in its last statement before the deadlock ends, for what the other one has locked earlier.
+    ``victim`` is the statement that the database has aborted. Until then, each actor waits in its last statement, for
+    a table that the other actor has locked earlier: A holds orders and wants stock, and B holds stock and wants orders.
     """
     by_actor = [[each for each in run.statements if each.actor == n and each.began <= victim.ended] for n in (0, 1)]
     if not all(by_actor):

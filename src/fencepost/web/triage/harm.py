@@ -46,13 +46,14 @@ class Harm:
     extra: Changes = field(default_factory=Counter)
     """The changes that the nearest serial order does not make."""
     missing: Changes = field(default_factory=Counter)
+    """The changes that only the nearest serial order makes."""
     effect: Effect | None = None
     is_stuck: bool = False
     """Whether a crash has left a flag that is meant to be set only while the request runs."""
     invariant: str = ""
     """The name of the invariant that is broken, if any."""
     follower: str = ""
-    """The endpoint that is broken, if that is another one."""
+    """The endpoint of the later request that goes wrong, if that is another endpoint."""
     follower_test: str = ""
     wrong_amount: WrongAmount | None = None
     """What that endpoint reports, if it does not fail."""
@@ -64,7 +65,7 @@ class Harm:
     """The table that release 0.6 has named for this outcome, if that may be another one."""
 
     def __post_init__(self) -> None:
-        assert self.rule.rank is not Rank.DISMISSED  # a dismissal is a bare rule
+        assert self.rule.rank is not Rank.DISMISSED, "a dismissal is a bare rule"
 
     @property
     def is_error(self) -> bool:
@@ -112,17 +113,18 @@ class Harm:
     def covers(self, other: Self) -> bool:
         """Return whether a finding of this harm says all that a finding of another harm would."""
         is_as_bad = self.is_error or self.rule is other.rule
-        return (
-            is_as_bad
-            and (self.symptom, self.subject) == (other.symptom, other.subject)
-            and self.affects >= other.affects
-        )
+        is_same_symptom = (self.symptom, self.subject) == (other.symptom, other.subject)
+        return is_as_bad and is_same_symptom and self.affects >= other.affects
 
     def shown_by(self, proof: Proof | None) -> Self:
-        """Return the harm as an error if there is a proof, and otherwise unchanged."""
+        """Return the harm as an error if there is a proof, and otherwise unchanged.
+
+        A second call of a mock stays a note if only its name suggests an effect: ``take_fee`` may just compute a sum.
+        """
         if proof is None:
             return self
-        rests_on_name = self.effect is not None and self.effect.is_guess and proof.evidence is not Evidence.STAYS_BROKEN
+        is_guessed_effect = self.effect is not None and self.effect.is_guess
+        rests_on_name = is_guessed_effect and proof.evidence is not Evidence.STAYS_BROKEN
         return replace(self, proof=proof, rule=Rule.MOCKED_EFFECT if rests_on_name else self._rule_as_error)
 
     def as_note(self, rule: Rule) -> Self:
@@ -153,6 +155,14 @@ Judgment = Harm | Rule
 """What triage makes of a rejected outcome: a harm, or the rule that dismisses it."""
 
 
+def check_judgment(judgment: Judgment | None) -> None:
+    """Assert the invariants of the package for a new judgment, to which the user's ranks are not applied yet."""
+    if isinstance(judgment, Rule):
+        assert judgment.rank is Rank.DISMISSED, "only a dismissal has no harm"
+    elif judgment is not None:
+        assert judgment.proof is not None or not judgment.is_error, "a harm is a note until it has a proof"
+
+
 def worst(harms: Iterable[Harm | None]) -> Harm | None:
     """Return the most severe harm. The rank goes before the symptom, so that a note hides no error."""
 
@@ -164,25 +174,33 @@ def worst(harms: Iterable[Harm | None]) -> Harm | None:
 
 
 def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
-    """Return whether the last request of a run gets a response that no request gets in these serial runs."""
+    """Return whether the last request of a run, which follows a race or a crash, finds its endpoint broken.
+
+    The request must get a response that no request gets in the serial runs ``references``. For example, it gets a 500
+    because there are two rows now, or a 423 because a crash has left a lock.
+    """
     usual = {outline for reference in references for outline in reference.outlines}
-    # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
+    if run.outlines[-1] in usual:
+        return False
+    if run.results[-1].has_failed:
+        return True
+    # A change of password logs its user out, so a serial repeat gets a 401, and never shows the view's own refusal.
     repeats = [reference.results[-1].response for reference in references]
-    ends_login = any(response and response.reason is Reason.LOGGED_OUT for response in repeats)
-    works = ends_login or is_only_redirected_elsewhere(run, len(run.results) - 1, references[0])
-    return run.outlines[-1] not in usual and (run.results[-1].has_failed or not works)
+    usual_refusal_is_unknown = any(response and response.reason is Reason.LOGGED_OUT for response in repeats)
+    return not (usual_refusal_is_unknown or is_only_redirected_elsewhere(run, len(run.results) - 1, references[0]))
 
 
 def is_only_redirected_elsewhere(run: RequestRun, actor: int, reference: RequestRun) -> bool:
-    """Return whether a request makes the writes of the first one of a correct run, and is redirected like it.
+    """Return whether a request has done its usual work, and at most the target of its redirect is another one.
 
-    The target may depend on the data, or have a random key in it.
+    The usual work is that of the first request of ``reference``. A view may redirect to ``/posts/hello`` once, and to
+    ``/posts/hello-2`` the next time, which is no refusal.
     """
     responses = (run.results[actor].response, reference.results[0].response)
-    ours, usual = (
-        [each.request.stack for each in writes] for writes in (writes_of(run, actor), writes_of(reference, 0))
-    )
-    return all(response and response.is_redirect for response in responses) and ours == usual
+    both_are_redirected = all(response and response.is_redirect for response in responses)
+    writing_lines = [each.request.stack for each in writes_of(run, actor)]
+    usual_lines = [each.request.stack for each in writes_of(reference, 0)]
+    return both_are_redirected and writing_lines == usual_lines
 
 
 def writes_of(run: RequestRun, actor: int) -> list[Statement]:
@@ -197,7 +215,10 @@ def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
 
 
 def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
-    """Return the harm of a run that has broken an invariant. The user's word goes before any rule of triage."""
+    """Return the error of a run that has broken an invariant of the user, whatever triage has made of the run.
+
+    If triage has found wrong rows, the error is about those. Otherwise it names the first table that was written.
+    """
     name = min(run.violations)
     if isinstance(judgment, Harm) and not judgment.is_excused and judgment.subject in run.observation.changed_tables:
         harm = Harm(Symptom.BROKEN_INVARIANT, judgment.subject, judgment.extra, judgment.missing, invariant=name)
@@ -208,11 +229,13 @@ def as_violation(judgment: Judgment | None, run: RequestRun) -> Harm:
 
 
 def surplus_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    """Return the effects of a run that a correct run does not have, or not as often."""
     found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
     return [run.effect_of(each.effect) for each in found if each.kind is not Kind.LOST_EFFECT]
 
 
 def lost_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    """Return the effects of a correct run that this run lacks."""
     found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
     return [reference.effect_of(each.effect) for each in found if each.kind is Kind.LOST_EFFECT]
 
@@ -222,7 +245,10 @@ def tables_of(changes: Changes) -> set[str]:
 
 
 def first_written(run: RequestRun, tables: Collection[str]) -> str:
-    """Return the one of these tables that the run writes first. One that is contended goes before any other."""
+    """Choose the subject of a finding among these tables: the one that the run writes first.
+
+    If the scenario has made something scarce in one of the tables, such as the stock, that table is preferred.
+    """
     tables = run.testbed.contended.intersection(tables) or tables
     written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]
     return next((table for table in written if table in tables), min(tables, default=""))

@@ -1,4 +1,4 @@
-"""Names the symptom of a race."""
+"""Names the symptom of a race. The package defines the terms."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -20,6 +20,7 @@ from fencepost.web.triage.harm import (
     Harm,
     Judgment,
     as_violation,
+    check_judgment,
     first_written,
     is_only_redirected_elsewhere,
     lost_effects,
@@ -33,46 +34,62 @@ from fencepost.web.triage.harm import (
 def judge_race(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Judgment:
     """Judge a race that no serial order explains, or that has broken an invariant."""
     judgment = _judge_outcome(race, baseline, scenario)
+    check_judgment(judgment)
     return as_violation(judgment, race) if race.violations else judgment
 
 
 def _judge_outcome(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Judgment:
-    harm = _judge(race, baseline, scenario)
+    """Look for a symptom without the logs, and then with them. What shows only in a log is at most a note."""
+    harm = _worst_symptom(race, baseline, scenario)
     if harm and not harm.is_excused:
         return harm
-    in_logs = _judge(race.with_logs(), baseline.with_logs(), scenario)
+    in_logs = _worst_symptom(race.with_logs(), baseline.with_logs(), scenario)
     if in_logs and not in_logs.is_excused:
         return in_logs.as_note(Rule.LOG)
     return harm or in_logs or _judge_without_symptom(race, baseline)
 
 
-def _judge(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Harm | None:
+def _worst_symptom(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Harm | None:
+    """Return the most severe symptom of a race, with its proof if there is one."""
+
     def proven(harm: Harm | None) -> Harm | None:
         if harm is None or harm.is_excused:
             return harm
         return harm.shown_by(proof_of_race(harm, race, baseline, scenario))
 
-    found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
-    found.append(_unannounced_skew(race, baseline))
-    harm = worst(map(proven, [*found, *_compare_rows(race, baseline, scenario)]))
+    symptoms = [
+        _surplus_effect(race, baseline),
+        _lost_effect(race, baseline),
+        _server_error(race, baseline),
+        _unannounced_skew(race, baseline),
+        *_compare_rows(race, baseline, scenario),
+    ]
+    harm = worst(map(proven, symptoms))
     if not baseline.accepts_too_many(race):
         return harm
+
+    # Both requests were accepted, which no serial order does. How bad that is depends on what the second has got.
     if _one_gives_way(race, baseline):
         return worst([harm, Harm(Symptom.ACCEPTED_TWICE, _first_changed(race), rule=Rule.NO_GAIN)])
-
     has_more_rows = inserted_tables(race.changes) - inserted_tables(baseline.serial[0].changes)
-    if has_more_rows or (race.changes and gains_beyond_rows(race, baseline, scenario)):
+    has_other_gain = race.changes and gains_beyond_rows(race, baseline, scenario)
+    if has_more_rows or has_other_gain:
         return worst([proven(_gained_twice(race, baseline)), harm])
+
     claim = proven(_claimed_twice(race, baseline))
-    # Other harm of the same rank says more than a claim, which shows only in the responses.
-    if claim and harm and not harm.is_excused and harm.rule.rank <= claim.rule.rank:
-        return harm
-    return worst([harm, claim])
+    if claim is None or harm is None or harm.is_excused:
+        return worst([harm, claim])
+    # A claim shows only in the responses. At the same rank, a wrong balance or a second mail tells the user more.
+    is_claim_more_severe = claim.rule.rank < harm.rule.rank
+    return claim if is_claim_more_severe else harm
 
 
 def _judge_without_symptom(race: RequestRun, baseline: SerialBaseline) -> Judgment:
-    """Dismiss a race whose rows and effects look correct, if its responses and its references agree with them."""
-    if baseline.accepts_too_many(race):
+    """Judge a race whose rows and effects look correct. Dismiss it if its responses and references agree with them.
+
+    What remains is a note: for example, two new lines that both refer to the same one of two new orders.
+    """
+    if baseline.accepts_too_many(race):  # no row shows it, so the check was on something like a flag in the session
         return Harm(Symptom.ACCEPTED_TWICE, _first_changed(race), rule=Rule.SHARED_SESSION)
 
     with_same_rows = [run for run in baseline.serial if run.linked_changes == race.linked_changes]
@@ -90,54 +107,71 @@ def _judge_without_symptom(race: RequestRun, baseline: SerialBaseline) -> Judgme
 
 
 def _is_clean_refusal(race: RequestRun, baseline: SerialBaseline) -> bool:
-    """Return whether only the other request has left rows, and nobody counts on the work of the one that was refused.
+    """Return whether a race has only got requests refused, as optimistic locking does, and no work is lost unnoticed.
 
-    A caller who gets a 409 can try again. A task that gives up, or a view that answers 200 without doing its work, has
-    lost that work, unless a serial run refuses it, too.
+    A caller who gets a 409 can try again. A task that gives up, or a view that answers 202 without doing its work, has
+    lost that work, unless a serial run leaves it undone, too.
     """
     refused = baseline.refused(race)
     losers = [actor for actor in (0, 1) if refused[actor]]
-    if len(losers) == 1:
-        serial = baseline.serial[1 - losers[0]]  # a refusal may store that it has happened
-        allowed = [baseline.alone[1 - losers[0]], *([serial] if baseline.refused(serial) == refused else [])]
-        leaves_nothing = any(run.linked_changes == race.linked_changes for run in allowed)
+    if not losers:
+        return False
+    if all(refused):
+        losers_leave_nothing = not race.changes
     else:
-        leaves_nothing = bool(losers) and not race.changes
+        winner = refused.index(False)
+        correct = [baseline.alone[winner]]
+        if baseline.refused(baseline.serial[winner]) == refused:  # a refusal may store that it has happened
+            correct.append(baseline.serial[winner])
+        losers_leave_nothing = any(run.linked_changes == race.linked_changes for run in correct)
 
-    def knows_or_loses_nothing(actor: int) -> bool:
-        response = race.results[actor].response
-        has_caller = baseline.parts[actor].replayer.recording.kind.has_caller
-        is_told = response is not None and response.ending is not Ending.ACCEPTED and has_caller
-        return is_told or without_times(race.changes) == without_times(baseline.serial[1 - actor].changes)
+    def knows_or_loses_nothing(loser: int) -> bool:
+        response = race.results[loser].response
+        has_caller = baseline.parts[loser].replayer.recording.kind.has_caller
+        is_told = has_caller and response is not None and response.ending is not Ending.ACCEPTED
+        had_no_work = without_times(race.changes) == without_times(baseline.serial[1 - loser].changes)
+        return is_told or had_no_work
 
-    return leaves_nothing and all(map(knows_or_loses_nothing, losers))
+    return losers_leave_nothing and all(map(knows_or_loses_nothing, losers))
 
 
 def _first_changed(race: RequestRun) -> str:
     return first_written(race, tables_of(race.changes) or race.observation.changed_tables) or THE_CACHE
 
 
-def _allowed_changes(race: RequestRun, baseline: SerialBaseline) -> list[Changes]:
-    """Return the changes of each correct outcome. A request that was refused may count as not having run."""
+def _expected_changes(race: RequestRun, baseline: SerialBaseline) -> Changes:
+    """Return the changes of the nearest correct outcome. A request that was refused may count as not having run."""
     refused = baseline.refused(race)
-    allowed = [run.changes for run in baseline.serial]
-    allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if refused[actor]]
-    return [*allowed, Counter()] if all(refused) else allowed
+    correct = [run.changes for run in baseline.serial]
+    correct += [baseline.alone[1 - actor].changes for actor in (0, 1) if refused[actor]]
+    if all(refused):
+        correct.append(Counter())
+    changes = race.changes
+    return min(correct, key=lambda each: distance(each, changes))
 
 
 def _one_gives_way(race: RequestRun, baseline: SerialBaseline) -> bool:
-    """Return whether a request that is answered as a success has skipped what a refusal skips, and so gains nothing.
+    """Return whether one of two accepted requests has noticed the other, and has skipped its work.
 
-    That is not so if it makes all of its writes, and merely ignores that their conditions match no row.
+    This view answers 200 twice in a race, and that is true: the album is released, and only once::
+
+        if album.is_released:
+            return error(409)
+        if not lock(album).is_released:
+            release(album)
+
+    A view that executes ``UPDATE ... WHERE NOT is_released``, and ignores that no row matches, has noticed nothing.
     """
-    if race.logins > baseline.serial[0].logins:
+    if baseline.logs_in_too_often(race):
         return False
-    for actor, serial in enumerate(reversed(baseline.serial)):  # the order in which that actor comes second
-        refused = {table for each in writes_of(serial, actor) for table in each.effects.written_tables}
-        gains = baseline.alone[actor].data_tables - refused
-        usual = [each for each in writes_of(baseline.alone[actor], 0) if each.effects.written_tables & gains]
-        made = [each for each in writes_of(race, actor) if each.effects.written_tables & gains]
-        if len(made) < len(usual) and not any(each.has_changed_rows for each in made):
+    for actor in (0, 1):
+        as_second = baseline.serial[1 - actor]
+        tables_of_refusal = {table for each in writes_of(as_second, actor) for table in each.effects.written_tables}
+        tables_of_work = baseline.alone[actor].data_tables - tables_of_refusal
+        usual = [each for each in writes_of(baseline.alone[actor], 0) if each.effects.written_tables & tables_of_work]
+        made = [each for each in writes_of(race, actor) if each.effects.written_tables & tables_of_work]
+        has_skipped_statement = len(made) < len(usual)
+        if has_skipped_statement and not any(each.has_changed_rows for each in made):
             return True
     return False
 
@@ -157,25 +191,30 @@ def _gained_twice(race: RequestRun, baseline: SerialBaseline) -> Harm:
 
 
 def _unannounced_skew(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
-    """Return the harm of two requests that both change their row, although the second of a serial run leaves its own.
+    """Return the harm of a write skew that the responses do not show, if the race has one.
 
-    A view may redirect to the same page whether or not it has refused, and tell that only in a flash message.
+    Each of a team's last two admins leaves. A serial run removes only the first, but the view redirects to the same
+    page either way, with the refusal in a flash message. The race removes both.
     """
     if baseline.refuses_second or not baseline.is_for_siblings:
         return None
-    ours = without_times(baseline.alone[0].changes)
-    theirs = without_times(baseline.alone[1].changes)
-    allows_only_first = [without_times(run.changes) for run in baseline.serial] == [ours, theirs]
-    return _gained_twice(race, baseline) if allows_only_first and without_times(race.changes) == ours + theirs else None
+    of_a, of_b = (without_times(run.changes) for run in baseline.alone)
+    serial_has_only_first = [without_times(run.changes) for run in baseline.serial] == [of_a, of_b]
+    race_has_both = without_times(race.changes) == of_a + of_b
+    return _gained_twice(race, baseline) if serial_has_only_first and race_has_both else None
 
 
 def _claimed_twice(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
-    """Judge two requests that have both made the write that should stop the second. Only the responses show it."""
+    """Return the harm of a double *claim*: both requests have made the write that should have stopped the second.
+
+    Both set ``ticket.is_used``, say, so that only their responses show the race. Two DELETE requests that get 204
+    instead of 204 and 404 are excused. If the second would have got a 409 or a 410, the application cares who wins.
+    """
     changes = race.changes
     updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
     # Moving a time, as a cooldown does, is not among the changes.
     tables = tables_of(without_times(updates) or updates or changes) or race.data_tables
-    refusal = baseline.serial[0].results[1].response
+    refusal = baseline.second_response
     if not tables or refusal is None:
         return None
     is_repeated_delete = baseline.recording.intent is Intent.DELETE and refusal.reason is not Reason.TOO_LATE
@@ -184,21 +223,29 @@ def _claimed_twice(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
 
 
 def _compare_rows(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Sequence[Harm]:
-    """Return the symptoms in the rows. There are several if it takes their evidence to choose between them."""
+    """Return the most specific symptom in the rows, if they are wrong.
+
+    A wrong number and a surplus row are both returned, since it takes their evidence to choose between them.
+    """
     changes = race.changes
-    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    expected = _expected_changes(race, baseline)
     if changes == expected:
         return []
-    extra, missing = changes - expected, expected - changes
+    extra = changes - expected
+    missing = expected - changes
 
     def harm(symptom: Symptom, about: Changes) -> Harm:
         return Harm(symptom, first_written(race, tables_of(without_times(about) or about)), extra, missing)
 
+    # The loser inserts an order, and is then refused because the stock is gone.
     if any(_has_failed(race, baseline, actor) for actor in (0, 1)):
         only_adds_rows = not missing and all(change.verb is ChangeType.INSERT for change in extra)
         return [harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)]
+
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
+
+    # A bonus of 5 is due once, but the balance has risen by 10, or there are two rows for it.
     alone = [run.changes for run in baseline.alone]
     numbers = Counter(change for change in extra if change.is_quantity and not any(change in each for each in alone))
     found = [harm(Symptom.APPLIED_TWICE, numbers)] if numbers else []
@@ -207,9 +254,13 @@ def _compare_rows(race: RequestRun, baseline: SerialBaseline, scenario: Scenario
         return [replace(each, former_subject=harm(each.symptom, extra).subject) for each in found]
     if found:
         return found
+
+    # A double click on a toggle switches it on, instead of on and off again.
     if scenario is Scenario.DOUBLE_SUBMIT and changes == alone[0]:
         return [harm(Symptom.LOST_UPDATE, extra + missing).as_note(Rule.SECOND_CLICK)]
-    if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
+
+    # A lost time, such as `closed_at`, comes last, since any other symptom says more.
+    if lost := _lost_update(changes, baseline, scenario, missing):
         return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
     return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
 
@@ -220,16 +271,20 @@ def _has_failed(race: RequestRun, baseline: SerialBaseline, actor: int) -> bool:
 
 
 def _lost_update(changes: Changes, baseline: SerialBaseline, scenario: Scenario, missing: Changes) -> Change | None:
-    """Return a missing change of a cell that has the value which one of the requests leaves by itself."""
+    """Return the first missing update whose cell ends as if only one of the two requests had run.
+
+    For example, each request adds 1 to a counter of 0, and the race leaves 1.
+    """
 
     def value_in(some: Changes, wanted: Change) -> str:
         return next((change.after for change in some if change.cell == wanted.cell), wanted.before)
 
     for change in sorted(missing):
         # If a user asks for the same text or flag twice, it does not matter which request wins.
-        counts = change.is_quantity or (change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
+        is_of_different_requests = change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT
+        can_be_lost = change.is_quantity or is_of_different_requests
         is_overwritten = any(value_in(changes, change) == value_in(run.changes, change) for run in baseline.alone)
-        if counts and is_overwritten:
+        if can_be_lost and is_overwritten:
             return change
     return None
 
@@ -239,6 +294,10 @@ def _attempts(race: RequestRun, baseline: SerialBaseline) -> list[Attempt]:
 
 
 def _surplus_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
+    """Return the harm of a race that has an effect too many, compared with either serial order.
+
+    Of several, the one is named that most likely makes an error: a known effect first, and then a call before a mail.
+    """
     by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
     if not all(by_order):
         return None
@@ -252,7 +311,8 @@ def _lost_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
 
     Each request may have left it to the other one, like a mail that is due when the last item is done.
     """
-    if not all(baseline.accepted(race)) or all(race.changes != run.changes for run in baseline.serial):
+    has_correct_rows = any(race.changes == run.changes for run in baseline.serial)
+    if not (baseline.accepts_both(race) and has_correct_rows):  # then the effect only follows from another symptom
         return None
     by_order = [lost_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
     if not all(by_order):
@@ -262,6 +322,11 @@ def _lost_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
 
 
 def _server_error(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
+    """Return the harm of a race in which more requests fail than in any serial run.
+
+    The subject is a lock of the deadlock, the table of the last statement that failed, or else a changed table.
+    """
+
     def errors(run: RequestRun) -> int:
         return sum(result.has_failed for result in run.results)
 
@@ -272,11 +337,11 @@ def _server_error(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
     changes = race.changes
     former_subject = first_written(race, tables or tables_of(changes))
     failure = failure_of(race)
-    if failure is None:  # the application has chosen that answer
+    if failure is None:  # the application has chosen to answer with a server error
         return Harm(Symptom.SERVER_ERROR, former_subject)
     subject = first_written(race, tables or tables_of(without_times(changes) or changes))
     locks = [locked_by(order.wanted) for order in failure.lock_orders]  # which side fails depends on the schedule
-    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    expected = _expected_changes(race, baseline)
     return Harm(
         Symptom.SERVER_ERROR,
         min(locks, default=subject),

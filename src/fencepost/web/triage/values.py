@@ -6,6 +6,9 @@
 - An *amount* is a number that is neither a key, nor a position in a list, nor a statistic.
 - A *record* is a new row that only repeats a change of another row, as an entry in a history does.
 - A *detail* is a new row that belongs to another new row. It is one too many only if its parent is.
+- *Bookkeeping* is a number whose exact value hardly matters: a count of page views, or a position in a list.
+
+All values are texts, as PostgreSQL prints them. ``alone`` always has the run of each request by itself.
 """
 
 import datetime as dt
@@ -31,20 +34,29 @@ from fencepost.web.execution.changes import (
 from fencepost.web.execution.names import is_position, is_statistic
 from fencepost.web.execution.testbed import RequestRun, queried_by
 
-_BOOLEANS = ("t", "f")
+BOOLEANS = ("t", "f")
 _SERIAL_NUMBER = re.compile(r"[\w./#-]*\d")
+"""One word that ends in a digit, such as ``INV-0007``."""
 _STATE = re.compile(r"[\w -]{1,30}|-?[\d.]+")
+"""A short label or a number, as opposed to free text."""
 _ASKS_FOR_EXISTENCE = re.compile(r"\b(LIMIT|EXISTS|COUNT)\b", re.IGNORECASE)
 _WHERE = re.compile(r"\bWHERE\b", re.IGNORECASE)
 
 
 def is_typed(column: str, text: str, typed: Words) -> bool:
-    """Return whether a payload has a value. A flag, a date or an empty value is known by the name of its field."""
+    """Return whether a stored value comes from a payload. ``typed`` has the words of its field names and its values.
+
+    Some values are not stored as they were sent: ``is_public=on`` becomes "t", a password becomes a hash, and
+    ``due=1 May`` becomes "2030-05-01". Those count as typed if the payload has a field that is named like the column.
+    """
     field = column.removesuffix("_id")
-    has_field = words_in(field) <= typed or field.replace("_", "").lower() in typed
-    if text in (*_BOOLEANS, NULL, TIME) or is_random(text):
+    camel_case_field = field.replace("_", "").lower()
+    has_field = words_in(field) <= typed or camel_case_field in typed
+    if text in (*BOOLEANS, NULL, TIME) or is_random(text):
         return has_field
-    return words_in(text) <= typed or (has_field and bool(DATE.fullmatch(text)))
+    if has_field and DATE.fullmatch(text):
+        return True
+    return words_in(text) <= typed
 
 
 def is_state(change: Change) -> bool:
@@ -53,13 +65,20 @@ def is_state(change: Change) -> bool:
 
 
 def is_amount(change: Change, now: float) -> bool:
-    """Return whether an update sets a quantity. A day that is today in some time zone comes from the clock."""
+    """Return whether an update sets a number, or a date such as ``paid_until``.
+
+    A day that is today in some time zone does not count, since it comes from the clock.
+    """
     today = dt.datetime.fromtimestamp(now, dt.UTC).date()
     return change.is_quantity and change.after not in [str(today + dt.timedelta(days)) for days in (-1, 0, 1)]
 
 
 def is_computed(change: Change, alone: Sequence[RequestRun], together: Iterable[RequestRun]) -> bool:
-    """Return whether one of these runs gives a column a value that no request gives it by itself."""
+    """Return whether one of the runs ``together`` gives the cell of a change a value that no request gives it alone.
+
+    If each request alone takes a counter from 0 to 1, and a serial run takes it to 2, the counter is computed. A title
+    is not: it always ends as one of the two requests has typed it, or as it was.
+    """
 
     def value_after(run: RequestRun) -> frozenset[Change]:
         return frozenset(each for each in run.changes if (each.name, each.row) == (change.name, change.row))
@@ -107,7 +126,7 @@ def amounts_of(row: Change) -> dict[str, str]:
 
 
 def is_held(text: str, changes: Changes) -> bool:
-    """Return whether one of these changes stores a value."""
+    """Return whether a value is stored by one of these changes, in a cell or in a new row."""
     return any(text == each.after or text in each.content.values() for each in changes)
 
 
@@ -124,21 +143,22 @@ def lookups(run: RequestRun, table: str) -> Iterator[Statement]:
 
 
 def is_checked_for(row: Change, alone: Sequence[RequestRun], serial: RequestRun) -> bool:
-    """Return whether the second request of a serial run looks for such a row by a key.
+    """Return whether the application looks for a row like this new one before it inserts, as ``get_or_create`` does.
 
-    A row without a key or a parent is a singleton, which only the very first requests can race for.
+    The second request of the serial run must get as far as that lookup. Otherwise another check has stopped it.
     """
     found = [each for run in alone for each in lookups(run, row.table)]
     if is_record(row, alone):  # a view may load the whole history just to show it
         found = [each for each in found if _ASKS_FOR_EXISTENCE.search(each.request.text)]
-    stacks = {each.request.stack for each in found if row.parents or _WHERE.search(each.request.text)}
-    return any(
-        each.actor == 1 and each.request.stack in stacks and row.table in each.effects.tables
-        for each in serial.statements
-    )
+    if not row.parents:  # `Settings.objects.exists()` is for a singleton, which only the very first requests race for
+        found = [each for each in found if _WHERE.search(each.request.text)]
+    stacks_of_checks = {each.request.stack for each in found}
+    of_second_request = [each for each in serial.statements if each.actor == 1 and row.table in each.effects.tables]
+    return any(each.request.stack in stacks_of_checks for each in of_second_request)
 
 
 def is_detail(row: Change) -> bool:
+    """Return whether a new row refers to another new row, as a line does to its order. New keys count as random."""
     return any(is_random(key) for _, key in row.parents)
 
 
@@ -148,26 +168,40 @@ def changes_parent(row: Change, alone: Sequence[RequestRun]) -> bool:
 
 
 def is_record(row: Change, alone: Sequence[RequestRun]) -> bool:
-    """Return whether a new row repeats the new value of another row, and has no amount or secret of its own."""
+    """Return whether a new row only reports an update that a request makes to another row.
 
-    def copies(path: str, change: Change, value: str) -> bool:
-        if change.is_numeric or value in _BOOLEANS:  # these are equal by chance unless the names match, too
-            return change.column in path and row.content[path] == value
-        return not (change.is_reference or value in (NULL, TIME)) and Words() < words_in(value) <= words_in(
-            row.content[path]
-        )
-
+    Let a request set ``order.status`` to "closed". Then a new row with the text "Closed by staff" is a record. With
+    ``cents=500`` or with a random voucher code beside that text, the row is a refund, and no record.
+    """
     updates = [each for run in alone for each in run.changes if each.verb is ChangeType.UPDATE]
-    new = {path for path in row.content for each in updates if copies(path, each, each.after)}
-    old = {path for path in row.content for each in updates if copies(path, each, each.before)}
-    return bool(new) and amounts_of(row).keys() <= new | old and not any(map(is_random, row.content.values()))
+    cells = row.content.items()
+    with_new_value = {path for path, text in cells for each in updates if _repeats(path, text, each, each.after)}
+    with_old_value = {path for path, text in cells for each in updates if _repeats(path, text, each, each.before)}
+    has_own_amount = bool(amounts_of(row).keys() - with_new_value - with_old_value)
+    has_secret = any(map(is_random, row.content.values()))
+    return bool(with_new_value) and not has_own_amount and not has_secret
+
+
+def _repeats(path: str, text: str, update: Change, value: str) -> bool:
+    """Return whether a cell of a new row repeats ``value``, which is the old or the new value of an update."""
+    if update.is_numeric or value in BOOLEANS:
+        # Numbers are often equal by chance, so the names must match, too: `new_stage=2` repeats `stage=2`.
+        return update.column in path and text == value
+    if update.is_reference or value in (NULL, TIME):
+        return False
+    words = words_in(value)
+    return bool(words) and words <= words_in(text)
 
 
 def is_visit(row: Change, serial: RequestRun) -> bool:
-    """Return whether the second request of a serial run only moves the time of a row that the first has added."""
+    """Return whether a new row only says when something was last seen, as in a list of recently viewed products.
+
+    The sign is that the second request of a serial run updates the row, and sets nothing but times.
+    """
     repeats = [each for each in serial.statements if each.actor == 1 and row.table in each.effects.written_tables]
     assigned = {column for each in repeats for column in assigned_columns(each.request.text)}
-    return bool(assigned) and all(f"{column}={TIME}" in row.after for column in assigned) and not amounts_of(row)
+    sets_only_times = bool(assigned) and all(f"{column}={TIME}" in row.after for column in assigned)
+    return sets_only_times and not amounts_of(row)
 
 
 def is_bookkeeping(change: Change, alone: Sequence[RequestRun], actual: Changes, expected: RequestRun) -> bool:
@@ -178,31 +212,45 @@ def is_bookkeeping(change: Change, alone: Sequence[RequestRun], actual: Changes,
 
 
 def are_statistics(changes: Iterable[Change], alone: Sequence[RequestRun]) -> bool:
+    """Return whether all of these changes are in cells such as ``view_count``, to which a request alone adds 1."""
     counters = {change.cell for run in alone for change in run.changes if is_statistic(change)}
     return all(change.cell in counters for change in changes)
 
 
 def _is_gap(table: str, column: str, actual: Changes, expected: RequestRun) -> bool:
-    """Return whether rows that should move up by one in a list, or make room, are only further on, in their order."""
+    """Return whether a column holds positions in a list, and its wrong values only leave a gap in that list.
 
-    def moves(changes: Changes) -> dict[str, Change]:
+    A view deletes the track in slot 1, and should move the tracks in slots 2 and 3 to 1 and 2. If it crashes before
+    that, the tracks still have their order. This recognizes such a column by its values, whatever its name is.
+    """
+
+    def moves_by_row(changes: Changes) -> dict[str, Change]:
         return {change.row: change for change in changes if (change.table, change.column) == (table, column)}
 
-    ours, theirs = moves(actual), moves(expected.changes)
-    if not theirs or not ours.keys() <= theirs.keys():
+    made = moves_by_row(actual)
+    due = moves_by_row(expected.changes)
+    if not due or not made.keys() <= due.keys():
         return False
-    if not all(change.is_numeric and NUMBER.fullmatch(change.before) for change in [*ours.values(), *theirs.values()]):
+    if not all(change.is_numeric and NUMBER.fullmatch(change.before) for change in [*made.values(), *due.values()]):
         return False
-    shifts = sorted(theirs.values(), key=lambda change: Decimal(change.after))
-    places = set(_places_left_or_taken(table, column, expected, theirs.keys()))
-    is_shift = all(abs(Decimal(change.after) - Decimal(change.before)) == 1 for change in shifts)
-    # A single row of a tree may be the parent, which counts its children.
-    is_tree = any(key.parent == table for key in expected.testbed.seed.catalog.tables[table].foreign_keys)
-    if not is_shift or places.isdisjoint({shifts[0].before, shifts[0].after}) or (is_tree and len(shifts) == 1):
+    moves = sorted(due.values(), key=lambda change: Decimal(change.after))
+    if not _is_shift_in_list(moves, expected):
         return False
-    values = [Decimal(ours[change.row].after if change.row in ours else change.before) for change in shifts]
-    is_further_on = all(value >= Decimal(change.after) for value, change in zip(values, shifts, strict=True))
-    return is_further_on and values == sorted(set(values))
+    positions = [Decimal(made[move.row].after if move.row in made else move.before) for move in moves]
+    keep_their_order = positions == sorted(set(positions))
+    none_is_too_early = all(position >= Decimal(move.after) for position, move in zip(positions, moves, strict=True))
+    return keep_their_order and none_is_too_early
+
+
+def _is_shift_in_list(moves: Sequence[Change], run: RequestRun) -> bool:
+    """Return whether these sorted updates of one column move rows by one, next to a row that has come or gone."""
+    first = moves[0]
+    are_by_one = all(abs(Decimal(move.after) - Decimal(move.before)) == 1 for move in moves)
+    places = set(_places_left_or_taken(first.table, first.column, run, {move.row for move in moves}))
+    begin_at_such_place = first.before in places or first.after in places
+    is_tree = any(key.parent == first.table for key in run.testbed.seed.catalog.tables[first.table].foreign_keys)
+    may_count_children = is_tree and len(moves) == 1  # a new reply takes `replies` of its parent from 0 to 1
+    return are_by_one and begin_at_such_place and not may_count_children
 
 
 def _places_left_or_taken(table: str, column: str, run: RequestRun, shifted: Collection[str]) -> Iterator[str]:

@@ -56,7 +56,7 @@ class Worklist:
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._harms = [race.harm for race in races]
-        self._lets_both_pass = any(race.harm.is_damage and all(baseline.accepted(race.run)) for race in races)
+        self._lets_both_pass = any(race.harm.is_damage and baseline.accepts_both(race.run) for race in races)
         self._settled: set[Measure] = set()
         """The columns and the counts of rows about which another race would tell nothing new."""
         self._decided: set[tuple[RivalKind | None, Measure]] = set()
