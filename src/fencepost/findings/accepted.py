@@ -110,6 +110,11 @@ class AcceptedFinding:
     """The key of another entry, if both were shown as one finding. The file then has one reason for both."""
 
     @property
+    def is_legacy(self) -> bool:
+        """Whether release 0.6 or 0.7 has written the entry."""
+        return not self.affects
+
+    @property
     def group(self) -> Key:
         """A key that is equal for the parts of one finding."""
         return self.part_of or self.key
