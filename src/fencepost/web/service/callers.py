@@ -41,7 +41,11 @@ def leave_to_callers(results: Results) -> None:
 
 
 def _forget_covered_obstacles(results: Results) -> None:
-    """Drop the obstacles of a function if other calls or callers were examined on all writes that those have hidden."""
+    """Drop the obstacle "not recorded" from a function whose unrecorded writes were all examined in other calls.
+
+    A test may call ``Cake.save`` where no checkpoint can be made. If an examined view makes the same writes through
+    that method, nothing is missing. A function that has no examined call of its own then leaves the results.
+    """
     examined = {write.use for run in results.examined_runs for write in run.writes}
     examined.update(*(endpoint.examined_writes for endpoint in results.endpoints.values()))
     for name, endpoint in list(results.endpoints.items()):
@@ -56,10 +60,16 @@ def _forget_covered_obstacles(results: Results) -> None:
 
 
 def _protection_of(call: DirectCall, finding: Finding, results: Results) -> Protection:
+    """Return how well the callers of a function protect the writes on which a finding rests.
+
+    In a race, the weakest caller decides: if one view locks the account before it calls ``withdraw``, and another one
+    does not, there is no protection.
+    """
     others = [run for run in results.examined_runs if run.endpoint != call.endpoint]
     if not call.writes:
         return Protection.NONE
-    if not all(_outermost_calls(use, others) for use in call.writes):
+    each_write_has_caller = all(_outermost_calls(use, others) for use in call.writes)
+    if not each_write_has_caller:
         is_excluded = all(any(map(use.is_part_of, results.excluded_writes)) for use in call.writes)
         return Protection.POSSIBLE if is_excluded else Protection.NONE
     if finding.scenario is Scenario.CRASH:
@@ -74,7 +84,11 @@ def _protection_of(call: DirectCall, finding: Finding, results: Results) -> Prot
 
 
 def _outermost_calls(use: Use, runs: Sequence[ExaminedRun]) -> list[ExaminedWrite]:
-    """Return the writes of callers that include this one. A discovered caller gives way to its own callers."""
+    """Return the writes of callers that run through the lines of this write.
+
+    If a view calls ``checkout``, which calls ``withdraw``, and a test also calls ``checkout`` directly, only the view
+    counts as a caller of ``withdraw``. The lock that ``checkout`` lacks may be in the view.
+    """
     found = [(run, write) for run in runs for write in run.writes if use.is_part_of(write.use)]
 
     def has_caller(write: ExaminedWrite) -> bool:
@@ -84,13 +98,17 @@ def _outermost_calls(use: Use, runs: Sequence[ExaminedRun]) -> list[ExaminedWrit
 
 
 def _against_crash(call: DirectCall, finding: Finding, runs: Sequence[ExaminedRun]) -> Protection:
-    """Judge by the callers that make all of the writes. Their own crashes were tried, with their own retries."""
-    transactions = []
+    """Return how well the callers that make all writes of a function protect it against a crash between those.
+
+    The protection is certain if each caller commits the writes together, unless the finding is about an effect, which
+    no rollback undoes. Otherwise it is possible: the caller's own crashes were tried, and are reported there.
+    """
+    commits_by_caller = []
     for run in runs:
         matches = [_outermost_calls(use, [run]) for use in call.writes]
         if all(matches):
-            transactions.append({write.committed for writes in matches for write in writes})
-    if not transactions:
+            commits_by_caller.append({write.committed for writes in matches for write in writes})
+    if not commits_by_caller:
         return Protection.NONE
-    is_atomic = all(len(each) == 1 for each in transactions)
+    is_atomic = all(len(commits) == 1 for commits in commits_by_caller)
     return Protection.CERTAIN if is_atomic and finding.symptom not in _OF_EFFECTS else Protection.POSSIBLE

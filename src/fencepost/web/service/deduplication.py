@@ -29,7 +29,7 @@ class Deduplicator:
 
     def __init__(self) -> None:
         self.left_out: set[Hashable] = set()
-        """The features that only partners have had."""
+        """The features that count as examined only because of ``leave_out``."""
         self._jobs_by_feature: defaultdict[Hashable, list[int]] = defaultdict(list)
         self._examined: set[Hashable] = set()
         self._succeeded: set[int] = set()
@@ -40,6 +40,7 @@ class Deduplicator:
         return any(len(self._jobs_by_feature[feature]) < MAX_ATTEMPTS for feature in features - self._examined)
 
     def is_known(self, features: Features) -> bool:
+        """Return whether each of these features has been in some job, whatever has become of that job."""
         return all(feature in self._examined or self._jobs_by_feature[feature] for feature in features)
 
     def add(self, number: int, features: Features) -> None:
@@ -48,11 +49,17 @@ class Deduplicator:
                 self._jobs_by_feature[feature].append(number)
 
     def need_for(self, number: int, features: Features) -> Need:
+        """Compare a job with the earlier jobs that share its features, and have not failed.
+
+        If job 1 has x and y, and job 2 has x, job 2 stands by. It is needed if job 1 fails, and else redundant.
+        """
         queues = [self._jobs_by_feature[feature] for feature in features if number in self._jobs_by_feature[feature]]
-        earlier = [set(queue[: queue.index(number)]) - self._failed for queue in queues]
-        if not all(earlier):
+        ahead_by_feature = [set(queue[: queue.index(number)]) - self._failed for queue in queues]
+        if any(not ahead for ahead in ahead_by_feature):
             return Need.NEEDED
-        return Need.REDUNDANT if all(each & self._succeeded for each in earlier) else Need.STANDING_BY
+        if all(ahead & self._succeeded for ahead in ahead_by_feature):
+            return Need.REDUNDANT
+        return Need.STANDING_BY
 
     def withdraw(self, number: int, features: Features) -> None:
         """Let no other job stand by for one that will not be tried."""
@@ -61,6 +68,7 @@ class Deduplicator:
                 self._jobs_by_feature[feature].remove(number)
 
     def settle(self, number: int, features: Features, *, is_examined: bool) -> None:
+        """Take note of whether the first stage of a job has succeeded."""
         if is_examined:
             self._succeeded.add(number)
             self._examined |= features
@@ -68,13 +76,13 @@ class Deduplicator:
             self._failed.add(number)
 
     def leave_out(self, features: Features) -> None:
-        """Take note of a job that a full run would have, but ``--fencepost-changed`` does not examine.
+        """Take note of a job that a full run would examine, but this run does not, as with ``--fencepost-changed``.
 
-        It still stands in for later jobs. They would otherwise find old bugs that no full run has ever shown.
+        Its features count as examined. Later jobs would otherwise take its place, and find bugs that no full run shows.
         """
         self.left_out |= {feature for feature in features - self._examined if not self._jobs_by_feature[feature]}
         self._examined |= self.left_out
 
     def has_failed(self, features: Features) -> bool:
-        """Return whether one of these was tried, and is not examined."""
+        """Return whether a job with one of these features has failed, and no other job has examined that feature."""
         return any(self._failed.intersection(self._jobs_by_feature[feature]) for feature in features - self._examined)

@@ -1,9 +1,10 @@
 """Searches for a fix of each error, once all other jobs have ended.
 
-Each error comes with a few remedies. One is tried by repeating every job that runs an edited function, so a retest has
-the usual scenarios, search and oracle. It passes if the serial runs are as before, the error is gone, and no other
-one is new. If another one is new, the remedies of that one are added in turn: a transaction may need its mail to be
-deferred, and a lock may need the other request to take it, too.
+Each error comes with a few *remedies*: sets of edits, such as a transaction with a lock. A remedy is tried in a
+*retest* of every job that runs an edited function, with the usual scenarios, search and oracle. It is a *fix* if the
+serial runs are as before, the error is gone, and no other error is new. A remaining or new error is an *objection*.
+Its own remedies are then added in turn: a transaction may need its mail to be deferred, and a lock may need the other
+request to take it, too.
 
 Invariants
 ----------
@@ -58,6 +59,7 @@ class _Case:
 
     @property
     def priority(self) -> tuple[bool, bool, list[tuple[str, str, int]]]:
+        """A sort key that puts first the cases whose checkpoints are most worth keeping."""
         requests = [(each.test, each.endpoint, each.ordinal) for each in self.job.requests]
         return not self.errors, self.job.is_pair, requests
 
@@ -70,6 +72,7 @@ class _Case:
         self.checkpoints = ()
 
     def known_failure(self, retest: Retest) -> JobState | None:
+        """Return the result of an earlier retest with the same edits, if that has an objection to this one, too."""
         state = self.failed.get(frozenset(retest.edits))
         return state if state and retest.objections(state.results.findings) else None
 
@@ -132,11 +135,15 @@ class FixSearch:
                 yield from self._fix(bug, [remedy for error in errors for remedy in error.remedies])
 
     def _fix(self, bug: Bug, remedies: list[Remedy]) -> _Retests[None]:
-        """Search depth first. A remedy that brings a new exception is adopted only if no other one passes."""
+        """Try remedies for a bug, and adopt the first one that passes without a new exception.
+
+        A unique constraint, say, passes but makes the loser of the race raise an exception. Such a remedy is adopted
+        only if no better one is found.
+        """
         tried: list[Remedy] = []
         rejections: list[Rejection] = []
         best: tuple[Fix, _Passed] | None = None
-        while remedies and len(tried) < MAX_ATTEMPTS and (best is None or best[0].exceptions):
+        while remedies and len(tried) < MAX_ATTEMPTS:
             remedy = tuple(edit for edit in dict.fromkeys(remedies.pop(0)) if edit not in self.fixes.edits)
             if not remedy or set(remedy) in map(set, tried):
                 continue
@@ -144,18 +151,22 @@ class FixSearch:
             result = yield from self._attempt(bug, remedy)
             if isinstance(result, Rejection):
                 successors = _successors(result, rejections)
-                has_helped = result.error is not None and Bug.of(result.error) != bug
-                remedies = successors + remedies if has_helped else remedies + successors
+                fails_for_other_bug = result.error is not None and Bug.of(result.error) != bug  # which is progress
+                remedies = successors + remedies if fails_for_other_bug else remedies + successors
                 rejections.append(result)
                 continue
             fix = self._describe(remedy, result)
-            if best is None or not fix.exceptions:
+            if not fix.exceptions:
+                best = fix, result
+                break
+            if best is None:
                 best = fix, result
         self.fixes = replace(self.fixes, rejected={**self.fixes.rejected, bug: rejections})
         if best is not None:
             self._adopt(*best)
 
     def _attempt(self, bug: Bug, remedy: Remedy) -> _Retests[_Passed | Rejection]:
+        """Retest each case that a remedy affects. Return their new states, or the first reason against the remedy."""
         cases = [case for case in self._cases if case.checkpoints and (case.has(bug) or _affects(remedy, case))]
         cases.sort(key=lambda case: (not case.failed, not case.has(bug)))  # the likeliest to object go first
         for case in self._cases:
@@ -171,15 +182,18 @@ class FixSearch:
                     return rejection
                 passed[case] = states[case]
 
+            # A new lock may deadlock with another request. Such a pair first runs without the remedy, for comparison.
             pairs = [pair for case in batch for pair in self._new_pairs(case, states[case])]
             before = yield from self._repeat(dict.fromkeys(pairs, Retest(self.fixes.edits)))
             cases += [_Case(pair.job, pair.checkpoints, before[pair]) for pair in pairs if before[pair].is_examined]
         return passed
 
     def _repeat(self, retests: dict[_Case, Retest]) -> _Retests[dict[_Case, JobState]]:
+        """Run these retests as one batch, apart from those that are known to fail, and return their results."""
         states = {}
         jobs = {}
         for case, retest in retests.items():
+            assert set(self.fixes.edits) <= set(retest.edits), "each retest includes all earlier fixes"
             if known := case.known_failure(retest):
                 states[case] = known
             else:
@@ -203,6 +217,7 @@ class FixSearch:
                 yield _Case(job, [case.checkpoints[0], other.checkpoints[0]], JobState())
 
     def _describe(self, remedy: Remedy, passed: _Passed) -> Fix:
+        """Return a remedy that has passed as a fix, with what the user should know about its retests."""
         known = {Bug.of(each) for case in (*self._cases, *passed) for each in case.state.results.findings}
         found = {Bug.of(each): each for state in passed.values() for each in state.results.findings}
         new = [finding for bug, finding in found.items() if bug not in known]
@@ -218,6 +233,7 @@ class FixSearch:
         )
 
     def _adopt(self, fix: Fix, passed: _Passed) -> None:
+        """Record a fix for each bug that it has removed from all cases. Later retests compare with its results."""
         bugs = {Bug.of(error) for case in self._cases for error in case.errors}
         for case, state in passed.items():
             case.errors = [error for error in case.errors if _may_remain(error, state)]
@@ -227,7 +243,7 @@ class FixSearch:
 
 
 def _turn(error: Finding) -> tuple[bool, bool, bool, Bug]:
-    """Return a sort key. The lock for a request's own race often removes its other errors, too."""
+    """Return the sort key by which errors are fixed. The lock for a request's own race often removes the rest."""
     return error.is_exception, error.scenario is Scenario.CRASH, error.scenario is Scenario.PAIR, Bug.of(error)
 
 
@@ -244,16 +260,19 @@ def _rejection(bug: Bug, remedy: Remedy, retest: Retest, case: _Case, state: Job
 
 
 def _successors(rejection: Rejection, earlier: Sequence[Rejection]) -> list[Remedy]:
-    """Return the remedies that build on a rejected one, unless a part of it has already failed in the same way."""
+    """Return a rejected remedy extended by each remedy of the error that it was rejected for.
+
+    If a new transaction sends a mail before its commit, a successor has the transaction and defers the mail. For a
+    deadlock without remedies of its own, the successor has a milder form of each edit.
+    """
     remedy = rejection.edits
     error = rejection.error
-    if error is None or any(set(each.edits) < set(remedy) and each.reason == rejection.reason for each in earlier):
+    extending_was_futile = any(set(each.edits) < set(remedy) and each.reason == rejection.reason for each in earlier)
+    if error is None or extending_was_futile:
         return []
-    extended = [remedy + each for each in error.remedies]
-    if error.refusal is not Refusal.DEADLOCK:
-        return extended
-    milder = tuple(edit.milder or edit if isinstance(edit, SourceEdit) else edit for edit in remedy)
-    return extended or [milder]
+    if error.refusal is Refusal.DEADLOCK and not error.remedies:
+        return [tuple((edit.milder or edit) if isinstance(edit, SourceEdit) else edit for edit in remedy)]
+    return [remedy + each for each in error.remedies]
 
 
 def _affects(remedy: Remedy, case: _Case) -> bool:
@@ -274,7 +293,8 @@ def _constant_in_key(remedy: Remedy, case: _Case) -> str:
             continue
         words = words_in(change.after)
         is_typed = bool(words) and words <= typed
-        if not (is_typed or change.is_reference or change.is_random or change.after == NULL):
+        is_constant = not (is_typed or change.is_reference or change.is_random)
+        if is_constant and change.after != NULL:  # any number of rows may have NULL
             return f"may fail, because it sets {change.name} to a value that another row may have"
     return ""
 
@@ -298,15 +318,17 @@ def _obstacles(state: JobState) -> set[str]:
 
 
 def _may_remain(error: Finding, state: JobState) -> bool:
-    """Return whether a retest fails to show that an error is gone. Without its reader, an error is a note."""
+    """Return whether the result of a retest fails to show that an error is gone."""
     is_race = error.scenario not in (Scenario.CRASH, Scenario.EARLY_START)
-    if is_race and (error.scenario, error.contention) not in state.conduct.behaviors:
+    has_repeated_scenario = (error.scenario, error.contention) in state.conduct.behaviors
+    if is_race and not has_repeated_scenario:
         return True
     bug = Bug.of(error)
     findings = state.results.findings
     if error.follower_test:
-        notes = [Bug.of(each) for each in findings if not each.is_exception]
-        return any((each.is_crash, each.subject) == (bug.is_crash, bug.subject) for each in notes)
+        # A retest has no review. The duplicate row that broke a reader would now be a note, with another symptom.
+        wrong_outcomes = [Bug.of(each) for each in findings if not each.is_exception]
+        return any((each.is_crash, each.subject) == (bug.is_crash, bug.subject) for each in wrong_outcomes)
     return bug in map(Bug.of, findings)
 
 

@@ -4,6 +4,7 @@ The number of pairs grows with the square of the suite, and each checkpoint is a
 and the budget grows only with the number of requests. When a request must leave, its pairs get their turn if they are
 among the best that the budget allows. The last ones get theirs when the tests have ended.
 
+Two requests have a *conflict* if their footprints could make a race go wrong, as when both change one column.
 The pairs are ranked breadth first: each subject of a conflict, such as a column, gets a pair before any gets a second.
 Among equals, the endpoints go first that have been in the fewest pairs.
 
@@ -95,12 +96,14 @@ class Pool:
         self._entries: list[_Entry] = []
         """All requests so far."""
         self._requests = 0
+        """How many requests count for the budget."""
         self._conflicts: dict[Choice, list[Conflict]] = {}
         """The conflicts between the members."""
         self._seen: set[Pair] = set()
         """The pairs of any two requests so far that have a conflict."""
         self._taken: set[Pair] = set()
         self._turns: Counter[Conflict] = Counter()
+        """How many pairs were chosen for each conflict. The total is what has been spent of the budget."""
 
     @property
     def left_out(self) -> set[Pair]:
@@ -129,7 +132,10 @@ class Pool:
                 yield pair, column
 
     def add(self, member: Member) -> Iterator[Choice]:
-        """Yield the pairs that must be raced now. The caller must branch their checkpoints before it goes on."""
+        """Add a request. If that pushes the oldest one out, first yield those of the best pairs that need the oldest.
+
+        The caller must branch the checkpoints of a pair before it asks for the next one.
+        """
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
             if not (entry.is_partner and earlier.is_partner) and _conflicts(entry, earlier):
@@ -144,8 +150,9 @@ class Pool:
         alike = [each for each in self._members if _room_for(each) == _room_for(member)]
         if len(alike) > _room_for(member).size:
             oldest = alike[0]
-            yield from self._take([each for each in self._best() if oldest in each[0]])
+            yield from self._take([(choice, conflict) for choice, conflict in self._best() if oldest in choice])
             self._remove(oldest)
+        assert len(self._members) <= POOL_SIZE
 
     def drain(self) -> Iterator[Choice]:
         """Like ``add``, for when no more requests will come."""
@@ -203,6 +210,7 @@ def _room_for(member: Member) -> _Room:
 def _rank(
     turns: Counter[Conflict], appearances: Counter[str], option: tuple[Choice, Conflict]
 ) -> tuple[int, bool, int, int, Pair]:
+    """Return the sort key of a pair for one of its conflicts. The lowest is chosen next."""
     choice, conflict = option
     pair = _pair(choice)
     is_discovered = any(member.recording.is_discovered for member in choice)
@@ -214,6 +222,10 @@ def _pair(choice: Choice) -> Pair:
 
 
 def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
+    """Return the reasons to race two requests.
+
+    The order in which they lock the rows of one table counts only within a test, since other tests have other rows.
+    """
     if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
         return []  # a task cannot start before it is enqueued
     if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):

@@ -25,17 +25,18 @@ def asks_for_something_else(one: RecordedUnit, other: RecordedUnit) -> bool:
 
 
 def contested_column(accepted: Footprint, other: RecordedUnit, theirs: Footprint) -> Column | None:
-    """Return a column for which an accepted request and another one may vie.
+    """Return a column for which an accepted request and another one may vie. ``theirs`` is the other's footprint.
 
-    Either both take it from one value to two different ones. Or the other one was refused, on rows that have the value
-    which the accepted one leaves.
+    Let the accepted request take a status from "open" to "shipped". The other request vies with it if it takes that
+    status from "open" to "cancelled", or if it was refused in a test that had a shipped order.
     """
     for ours in sorted(accepted.transitions):
         from_same_value = [
             each for each in theirs.transitions if each.column == ours.column and each.before == ours.before
         ]
-        alternatives = {each.after for each in from_same_value}
-        if alternatives - {ours.after} or (other.is_refused and _has_found(other, ours)):
+        goes_elsewhere = any(each.after != ours.after for each in from_same_value)
+        was_refused_afterwards = other.is_refused and _has_found(other, ours)
+        if goes_elsewhere or was_refused_afterwards:
             return ours.column
     return None
 
@@ -51,6 +52,7 @@ def _has_found(recording: RecordedUnit, transition: Transition) -> bool:
 
 
 def _is_result_of(transition: Transition, value: Value) -> bool:
+    """Return whether a transition leaves this value. If it sets an empty ``shipped_at``, any time will do."""
     if transition.after == TIME:
         return transition.before == NULL and value is not None
     text = NULL if value is None else str(value)

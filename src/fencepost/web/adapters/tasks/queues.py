@@ -1,7 +1,7 @@
 """A unit of work that a queue delivers, and may deliver again.
 
-A replay plays the worker: it runs one ``DeliveryAttempt`` for each message, until the task has none left. The adapter only says
-which messages an attempt leaves, both when it ends and if it is killed.
+A replay plays the worker: it runs one ``DeliveryAttempt`` for each message, until the task has none left. The adapter
+only says which messages an attempt leaves, both when it ends and if it is killed.
 
 Invariants
 ----------
@@ -61,7 +61,7 @@ class DeliveryAttempt:
 
 
 class QueuedCall(Call):
-    """A call whose ``run`` takes an ``DeliveryAttempt``. An exception is its outcome only if no other attempt follows."""
+    """A call whose ``run`` takes a ``DeliveryAttempt``. An exception is its outcome only in the last attempt."""
 
     def replay(self, production: Production) -> Outcome:
         broker = production.broker

@@ -1,5 +1,5 @@
 """Proposes the usual remedies for an error, as edits of the source. ``service/fixes.py`` tries them.
 
-A proposal is a guess, and a wrong one costs only a retest. But a retest sees only what the tests run, so a proposal must
-not break other callers: a lock goes only into the function that has its transaction, and no helper loses its commit.
+A proposal is a guess, and a wrong one costs only a retest. But a retest sees only what the tests run, so a proposal
+must not break other callers: a lock goes only into the function with its transaction, and no helper loses its commit.
 """
