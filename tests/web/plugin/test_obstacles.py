@@ -11,7 +11,8 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import JobState
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
-from fencepost.web.examiner.examination import Examination, as_obstacle
+from fencepost.web.examiner.examination import Examination
+from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.examiner.process import Examiner
 from fencepost.web.execution.branches import receive
 from fencepost.web.execution.replayer import Workspace

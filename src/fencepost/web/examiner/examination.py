@@ -9,23 +9,21 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fencepost.base.errors import ConfigError
 from fencepost.races.secrets import Secrets
-from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
-from fencepost.schedules.participant import STALL_TIMEOUT_S
+from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import NoteCause, Review
-from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unstaged
+from fencepost.web.data.obstacles import InternalFailure, NotExamined, Unstaged
 from fencepost.web.data.options import Options
 from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results, Skip, pair_of
 from fencepost.web.data.retests import Conduct
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import Retry
 from fencepost.web.examiner.conduct import note_conduct
-from fencepost.web.examiner.divergence import obstacle_for
 from fencepost.web.examiner.notes import HarmfulT, Note, is_open
+from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import (
@@ -331,17 +329,3 @@ class Examination:
             if self._tests:
                 finding = self._tests.for_early_start(finding, start.race, task)
             self._results.findings.append(finding)
-
-
-def as_obstacle(error: Exception) -> NotExamined:
-    match error:
-        case NotExamined():
-            return error
-        case Diverged():
-            return obstacle_for(error)
-        case Stalled():
-            return Aborted(f"makes no progress for {STALL_TIMEOUT_S:g} s when it is replayed")
-        case Inconclusive() | ConfigError():
-            return NotExamined(f"cannot be explored ({error})")
-        case _:
-            return InternalFailure.of(error)

@@ -21,7 +21,8 @@ from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import add_secret_settings
 from fencepost.web.data.results import Results
-from fencepost.web.examiner.examination import Examination, as_obstacle
+from fencepost.web.examiner.examination import Examination
+from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.execution.branches import PreparedBranches
 from fencepost.web.execution.database.copies import Copies
 from fencepost.web.execution.replayer import Replayer, Workspace

@@ -1,5 +1,8 @@
 """Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
 
+import ast
+import functools
+import linecache
 import math
 import re
 from dataclasses import replace
@@ -8,6 +11,7 @@ from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
+from fencepost.program.call_sites import CallSite
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.data.recordings import OrmName
@@ -16,7 +20,6 @@ from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.places import ReadWindow, SoloStep, is_held, is_lock
-from fencepost.web.explanation.signatures import is_definition
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
@@ -72,7 +75,7 @@ def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Rea
     if not on_locks and kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
         return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
     stack = window.read.request.stack
-    if stack and is_definition(stack[0]):  # the replay of a direct call loads the arguments there
+    if stack and _is_definition(stack[0]):  # the replay of a direct call loads the arguments there
         advice = in_terms_of(layer, _GIVEN, circumstances, function=name_of(stack[0]))
     elif on_locks:
         circumstances = replace(circumstances, is_loaded=True, has_transaction=True)
@@ -259,3 +262,21 @@ def _is_in_transaction(statement: Statement | None, run: RequestRun) -> bool:
     """Return whether the application has begun a transaction around a statement, and commits it."""
     ends = [each for each in run.statements if statement and each.ended == statement.committed]
     return any(end is not statement and end.request.text != AUTOMATIC_COMMIT for end in ends)
+
+
+def _is_definition(site: CallSite) -> bool:
+    """Return whether a line has the ``def`` of a function, and nothing of its body."""
+    function = _function_at(site)
+    return function is not None and site.line < function.body[0].lineno
+
+
+@functools.lru_cache(maxsize=256)
+def _function_at(site: CallSite) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
+    """Return the innermost function around a line."""
+    try:
+        module = ast.parse("".join(linecache.getlines(site.path)))
+    except (SyntaxError, ValueError):  # the lines of a template have the path of its file
+        return None
+    functions = [node for node in ast.walk(module) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
+    around = [node for node in functions if node.lineno <= site.line <= (node.end_lineno or node.lineno)]
+    return max(around, key=lambda node: node.lineno, default=None)

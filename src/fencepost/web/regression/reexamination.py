@@ -10,7 +10,8 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
 from fencepost.web.data.obstacles import NotExamined, Unstaged
 from fencepost.web.data.results import Results
-from fencepost.web.examiner.examination import Examination, as_obstacle
+from fencepost.web.examiner.examination import Examination
+from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.execution.replayer import Replayer, Workspace
 from fencepost.web.scenarios.followers import Followers
 
