@@ -11,7 +11,8 @@ to the ``Coordinator``. That class holds the only lock for a queue, and for thre
 Terms
 -----
 job, stage
-    A job is one request, or a pair of requests, to be examined. An examiner runs one stage of a job at a time.
+    A job is one request, or a pair of requests, to be examined. An *examiner* is a worker process, which runs one
+    stage of one job at a time.
 checkpoint, branch
     A checkpoint is a fork of a test process, made just before a request. A job uses up a branch, which is a fork of a
     checkpoint. Both are represented by a ``Channel``, and closing the channel ends the process.

@@ -112,11 +112,15 @@ class Coordinator:
             self._plan()
 
     def take(self, examiner: int) -> OpenJob:
-        """Wait for a job whose next stage this examiner is to run, or that it is to abandon. Then call ``put_back``."""
+        """Block until there is a job for the examiner process with this number, and return the job.
+
+        The caller runs its next stage, or abandons it if it ``is_dropped``, and must then hand it to ``put_back``.
+        """
         with self._changed:
             while (taken := self._backlog.take(examiner, self._pressure)) is None:
                 self._changed.wait()
             if taken.review is not None:
+                # This stage replays requests of other tests on the job's wrong rows, and needs a fork of each test.
                 taken.checkpoints = [self._reviews.readers.branch(reader) for reader in taken.review.readers]
             return taken
 

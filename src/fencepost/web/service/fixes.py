@@ -1,4 +1,4 @@
-"""Searches for a fix of each error, once all other jobs have ended.
+"""Searches for fixes of the errors, once all other jobs have ended.
 
 Each error comes with a few *remedies*: sets of edits, such as a transaction with a lock. A remedy is tried in a
 *retest* of every job that runs an edited function, with the usual scenarios, search and oracle. It is a *fix* if the
@@ -12,7 +12,8 @@ Invariants
 - Which jobs are kept and in which order they are judged depends on no timing, nor on the number of examiners.
 - The retests of a remedy run in batches that double in size. So a remedy that passes uses all examiners, and one that
   fails wastes at most half of its retests.
-- Each kept job has forks of the test process, so their number is bounded. A fix names the others that it affects.
+- A *case* is a job that has ended. Only a bounded number of cases keep their forks, and so can be retested. A fix names
+  the other cases that it affects.
 """
 
 from collections.abc import Generator, Iterator, Sequence
@@ -126,13 +127,18 @@ class FixSearch:
         results.omissions.update(f"the search for fixes at {endpoint}" for endpoint in self._released)
 
     def _search(self, reported: list[Finding]) -> _Retests[None]:
-        bugs = dict.fromkeys(map(Bug.of, sorted(reported, key=_turn)))
+        """Fix one bug after the other, and yield each batch of retests. Several reported errors may be one bug."""
+        bugs = dict.fromkeys(map(Bug.of, sorted(reported, key=_order_of_fixing)))
         for number, bug in enumerate(bugs):
-            self.progress = FixProgress(bug.place[1], number / len(bugs))
+            _, function = bug.place
+            self.progress = FixProgress(function, number / len(bugs))
             cases = [case for case in self._cases if case.has(bug)]
-            if cases and all(case.checkpoints for case in cases):
-                errors = [each for case in cases for each in case.errors if Bug.of(each) == bug]
-                yield from self._fix(bug, [remedy for error in errors for remedy in error.remedies])
+            if not cases:  # an earlier fix has removed this bug, too
+                continue
+            if not all(case.checkpoints for case in cases):  # without the fork of its test, a job cannot be repeated
+                continue
+            errors = [each for case in cases for each in case.errors if Bug.of(each) == bug]
+            yield from self._fix(bug, [remedy for error in errors for remedy in error.remedies])
 
     def _fix(self, bug: Bug, remedies: list[Remedy]) -> _Retests[None]:
         """Try remedies for a bug, and adopt the first one that passes without a new exception.
@@ -242,14 +248,14 @@ class FixSearch:
         self.fixes = replace(self.fixes, found={**self.fixes.found, **dict.fromkeys(removed, fix)})
 
 
-def _turn(error: Finding) -> tuple[bool, bool, bool, Bug]:
+def _order_of_fixing(error: Finding) -> tuple[bool, bool, bool, Bug]:
     """Return the sort key by which errors are fixed. The lock for a request's own race often removes the rest."""
     return error.is_exception, error.scenario is Scenario.CRASH, error.scenario is Scenario.PAIR, Bug.of(error)
 
 
 def _rejection(bug: Bug, remedy: Remedy, retest: Retest, case: _Case, state: JobState) -> Rejection | None:
     """Say why the result of a retest speaks against a remedy, if it does."""
-    if reason := _difference(case.state, state):
+    if reason := _difference_without_race(before=case.state, after=state):
         return Rejection(remedy, f"{case.job.endpoint} {reason}")
     if objections := retest.objections(state.results.findings):
         error = objections[0]
@@ -299,7 +305,7 @@ def _constant_in_key(remedy: Remedy, case: _Case) -> str:
     return ""
 
 
-def _difference(before: JobState, after: JobState) -> str:
+def _difference_without_race(before: JobState, after: JobState) -> str:
     """Say how a job differs with a remedy even without a race, if it does."""
     if new := _obstacles(after) - _obstacles(before):
         return min(new)

@@ -77,7 +77,10 @@ def judge_crash(runs: CrashRuns) -> Judgment | None:
 
 
 def _judge_outcome(runs: CrashRuns) -> Judgment | None:
-    """Look for a symptom without the logs, and then with them. What shows only in a log is at most a note."""
+    """Look for a symptom without the new rows of log tables, and then with them.
+
+    A second line in an audit log is a note. Only a later request that goes wrong can still make it an error.
+    """
     harm = _worst_symptom(runs)
     if harm is None or harm.is_excused:
         in_logs = _harm_to_rows(runs.with_logs())
@@ -131,10 +134,10 @@ def _is_failed_login(runs: CrashRuns) -> bool:
 
 
 def _may_break(runs: CrashRuns) -> bool:
-    """Return whether a crash leaves something that can break later requests for good.
+    """Return whether a crash may have left something that breaks later requests for good.
 
-    That is a part of its rows, or an entry in a cache that never expires, such as a lock. Otherwise only the session
-    can make the retry differ, and a session does not last.
+    The request must have stored a part of its rows, or have cached something without an expiry, such as a lock.
+    Otherwise only the user's HTTP session can make the retry differ, and a session does not last.
     """
     changes = runs.crashed.changes
     is_halfway = bool(changes) and changes != runs.once.changes

@@ -39,7 +39,7 @@ def proof_of_race(harm: Harm, race: RequestRun, baseline: SerialBaseline, scenar
     if harm.symptom is Symptom.SERVER_ERROR:
         return Proof(Evidence.FAILED_REQUEST) if _fails_valid_request(race, baseline) else None
     proofs = [Proof(Evidence.DOUBLE_GAIN, row) for row in _gained_rows(harm, race, baseline)]
-    if harm.symptom is Symptom.ACCEPTED_TWICE and _both_are_granted(race, baseline, scenario):
+    if harm.symptom is Symptom.ACCEPTED_TWICE and _second_success_matters(race, baseline, scenario):
         proofs.append(Proof(Evidence.DOUBLE_GAIN))
     proofs += [Proof(Evidence.WRONG_VALUE, change) for change in _wrong_values(harm, race, baseline)]
     return _nearest_to_subject(proofs, harm)
@@ -197,17 +197,22 @@ def gains_beyond_rows(race: RequestRun, baseline: SerialBaseline, scenario: Scen
     return has_two_secrets or baseline.logs_in_too_often(race)
 
 
-def _both_are_granted(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> bool:
-    """Return whether it does harm that both requests were accepted, even if no row is too many."""
+def _second_success_matters(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> bool:
+    """Return whether it is an error, and not just a note, that a race accepts a request which a serial run refuses.
+
+    Surplus rows are judged elsewhere. Here, the second success must break a rule across rows, or gain a seat, a token
+    or a login, or its answer must be of value by itself.
+    """
 
     def deletes_without_update(run: RequestRun) -> bool:
         verbs = {change.verb for change in run.changes}
         return ChangeType.DELETE in verbs and ChangeType.UPDATE not in verbs
 
-    if baseline.is_for_siblings:  # each of the last two admins has left the team
+    if baseline.is_for_siblings:  # they write two rows of one table: each of the last two admins has left the team
         return True
 
     # Ann and Bob both delete a post, and each leaves an entry with their name. Their rows differ, but neither gains.
+    # A double submit needs no such exception, since its two requests write the same rows.
     is_mere_deletion = (
         scenario is not Scenario.DOUBLE_SUBMIT
         and any(map(deletes_without_update, baseline.alone))

@@ -119,7 +119,8 @@ class Harm:
     def shown_by(self, proof: Proof | None) -> Self:
         """Return the harm as an error if there is a proof, and otherwise unchanged.
 
-        A second call of a mock stays a note if only its name suggests an effect: ``take_fee`` may just compute a sum.
+        The exception is a mock that is only named like an effect: ``take_fee`` may just compute a sum. Its harm keeps
+        the proof but remains a note, unless the proof is that a later request breaks.
         """
         if proof is None:
             return self
@@ -247,7 +248,8 @@ def tables_of(changes: Changes) -> set[str]:
 def first_written(run: RequestRun, tables: Collection[str]) -> str:
     """Choose the subject of a finding among these tables: the one that the run writes first.
 
-    If the scenario has made something scarce in one of the tables, such as the stock, that table is preferred.
+    If the scenario has made something scarce in one of the tables, such as the stock, that table is preferred. If the
+    run writes none of them, the first name in the alphabet is taken. Without any table, the result is empty.
     """
     tables = run.testbed.contended.intersection(tables) or tables
     written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]

@@ -39,7 +39,10 @@ def judge_race(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -
 
 
 def _judge_outcome(race: RequestRun, baseline: SerialBaseline, scenario: Scenario) -> Judgment:
-    """Look for a symptom without the logs, and then with them. What shows only in a log is at most a note."""
+    """Look for a symptom without the new rows of log tables, and then with them.
+
+    A second line in an audit log is a note. Only a later request that goes wrong can still make it an error.
+    """
     harm = _worst_symptom(race, baseline, scenario)
     if harm and not harm.is_excused:
         return harm
@@ -290,6 +293,7 @@ def _lost_update(changes: Changes, baseline: SerialBaseline, scenario: Scenario,
 
 
 def _attempts(race: RequestRun, baseline: SerialBaseline) -> list[Attempt]:
+    """Return the effects of each request, and whether the request was accepted."""
     return [Attempt(*each) for each in zip(race.effect_calls, baseline.accepted(race), strict=True)]
 
 
@@ -307,9 +311,9 @@ def _surplus_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
 
 
 def _lost_effect(race: RequestRun, baseline: SerialBaseline) -> Harm | None:
-    """Return the harm of an effect that each serial order has, but the race does not.
+    """Return the harm of a race that lacks some effect of each serial order. It names the effect of A before B.
 
-    Each request may have left it to the other one, like a mail that is due when the last item is done.
+    Each request may have left the effect to the other one, like a mail that is due when the last item is done.
     """
     has_correct_rows = any(race.changes == run.changes for run in baseline.serial)
     if not (baseline.accepts_both(race) and has_correct_rows):  # then the effect only follows from another symptom

@@ -4,7 +4,7 @@
 - It is *computed* if it depends on what another request has left. That shows when the requests run in a row: a counter
   then gets a value that neither of them stores by itself.
 - An *amount* is a number that is neither a key, nor a position in a list, nor a statistic.
-- A *record* is a new row that only repeats a change of another row, as an entry in a history does.
+- A *record* is a new row that repeats a change of another row and adds no amount, as an entry in a history does.
 - A *detail* is a new row that belongs to another new row. It is one too many only if its parent is.
 - *Bookkeeping* is a number whose exact value hardly matters: a count of page views, or a position in a list.
 
@@ -171,7 +171,8 @@ def is_record(row: Change, alone: Sequence[RequestRun]) -> bool:
     """Return whether a new row only reports an update that a request makes to another row.
 
     Let a request set ``order.status`` to "closed". Then a new row with the text "Closed by staff" is a record. With
-    ``cents=500`` or with a random voucher code beside that text, the row is a refund, and no record.
+    ``cents=500`` or with a random voucher code beside that text, the row is a refund, and no record. Further text
+    makes no difference, since a history also says who has made a change, and why.
     """
     updates = [each for run in alone for each in run.changes if each.verb is ChangeType.UPDATE]
     cells = row.content.items()
