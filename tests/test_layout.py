@@ -47,6 +47,7 @@ MAY_USE_LINUX = (
     "fencepost.program.processes",
     # These need Linux by nature, and ask first, or are reached only through a module that does.
     "fencepost.storage.time.faketime",
+    "fencepost.gate.building_blocks.strace",
     "fencepost.gate.techniques.disk",
     "fencepost.gate.techniques.syscalls",
     "fencepost.sandbox.kernel",

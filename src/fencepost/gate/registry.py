@@ -7,6 +7,10 @@ from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.exercises.table_replay import TableReplay
 from fencepost.gate.exercises.tidy import Tidy
 from fencepost.gate.inference.lock_model import LockModel
+from fencepost.gate.lock_techniques.faults import CancelHolder, ForkHolder, KillHolder
+from fencepost.gate.lock_techniques.races import InterleaveHolders
+from fencepost.gate.lock_techniques.serial import FormerHolders, HolderAnswers
+from fencepost.gate.lock_techniques.untried import Untried
 from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers
@@ -19,10 +23,6 @@ from fencepost.gate.techniques.forks import Forks
 from fencepost.gate.techniques.interleave.technique import Interleave
 from fencepost.gate.techniques.interrupt import Interrupt
 from fencepost.gate.techniques.kill import Kill
-from fencepost.gate.techniques.locks.faults import CancelHolder, ForkHolder, KillHolder
-from fencepost.gate.techniques.locks.races import InterleaveHolders
-from fencepost.gate.techniques.locks.serial import FormerHolders, HolderAnswers
-from fencepost.gate.techniques.locks.untried import Untried
 from fencepost.gate.techniques.power_cut import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay

@@ -7,8 +7,8 @@ import pytest
 from fencepost.findings.diagnostics import Role
 from fencepost.findings.traces import CallTrace, Event, FileAction, FileOperation, Milestone
 from fencepost.gate.diagnosis.diagnose import diagnose
+from fencepost.gate.runner.simplify import with_fixed_schedule
 from fencepost.gate.target.target import Target, Traits
-from fencepost.gate.techniques.simplify import with_fixed_schedule
 from fencepost.gate.violations.problems import NotLinearizable
 from fencepost.gate.violations.violation import FirstOpens, Violation
 from fencepost.model.base import Call, Model, Raised

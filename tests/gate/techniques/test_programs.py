@@ -5,9 +5,9 @@ from itertools import combinations
 import hypothesis
 import pytest
 
+from fencepost.gate.building_blocks.random_programs import PROGRAM_LENGTH
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
 from fencepost.gate.target.source import module_at
-from fencepost.gate.techniques.random_programs import PROGRAM_LENGTH
 from tests.check_files import write_check_file
 from tests.gate.techniques.inboxes import INBOX, INBOX_FILE
 from tests.gate.techniques.support import check_source

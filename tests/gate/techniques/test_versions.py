@@ -6,8 +6,8 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.diagnostics import Role
+from fencepost.gate.building_blocks.random_programs import PROGRAMS
 from fencepost.gate.runner import Check, Runner, Status
-from fencepost.gate.techniques.random_programs import PROGRAMS
 from tests.check_files import write_check_file
 from tests.gate.techniques.support import assert_passed, check_source, difference, run_reproducer
 

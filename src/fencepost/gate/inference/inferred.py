@@ -12,7 +12,7 @@ serial runs have, too, goes unnoticed. The model is a state machine that is lear
 - ``unobserved`` warns of stored data on which no probe depends.
 - ``excuses`` has the results by which a call may give up under contention.
 - ``lock_recognition`` finds a handle that holds a lock, and ``lock_model`` then replaces this model. No snapshot of the
-  storage restores such a lock. So ``techniques.locks`` reaches each state by repeating its calls, with a process for
+  storage restores such a lock. So ``lock_techniques`` reaches each state by repeating its calls, with a process for
   each client. It uses the same scheduler, ``Trial`` and diagnosis.
 
 Invariants

@@ -9,6 +9,7 @@ from fencepost.base.errors import ConfigError, Unsupported, exception_chain
 from fencepost.base.notices import post_internal_error
 from fencepost.findings.accepted import Key
 from fencepost.findings.diagnostics import Diagnostic
+from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
 from fencepost.gate.diagnosis.diagnose import as_reported, diagnose
 from fencepost.gate.engine.activity import Activity
 from fencepost.gate.engine.context import CheckContext, Coverage
@@ -21,11 +22,10 @@ from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.writer import write_reproducer
 from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.runner.child import Hang, Job, Workspace
+from fencepost.gate.runner.simplify import with_fixed_schedule, without_faults
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import Stats
-from fencepost.gate.techniques.atomicity import FIRST_OPEN
 from fencepost.gate.techniques.base import Profile
-from fencepost.gate.techniques.simplify import with_fixed_schedule, without_faults
 from fencepost.gate.violations.problems import CallHangs, Problem, ProcessExited
 from fencepost.gate.violations.violation import Violation
 from fencepost.program.call_sites import raising_stack

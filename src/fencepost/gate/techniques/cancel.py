@@ -9,6 +9,7 @@ running once all handles are closed.
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 
+from fencepost.gate.building_blocks.rivals import FIRST_RIVAL_TICKET
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.stats import Stat
@@ -16,7 +17,6 @@ from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
 from fencepost.gate.techniques.cancellation import CANCELLATIONS, Canceller
-from fencepost.gate.techniques.rivals import FIRST_RIVAL_TICKET
 from fencepost.model.base import Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.queries import allowed_in_any_order

@@ -10,6 +10,8 @@ import math
 from collections.abc import Sequence
 from functools import partial
 
+from fencepost.gate.building_blocks.forked_calls import receive_operation
+from fencepost.gate.building_blocks.overlap import have_overlapped
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.trial import Trial
@@ -18,8 +20,6 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.crowd_process import LOCK_TIMEOUT_MS, CloseHandle, MakeCall, serve
 from fencepost.gate.techniques.crowd_rounds import RoundDrawer
-from fencepost.gate.techniques.forked_calls import receive_operation
-from fencepost.gate.techniques.overlap import have_overlapped
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario

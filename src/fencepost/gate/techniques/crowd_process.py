@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.forked_calls import die_at, send_outcome
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.session import Session
-from fencepost.gate.techniques.forked_calls import die_at, send_outcome
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call

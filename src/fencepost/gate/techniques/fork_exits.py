@@ -9,6 +9,9 @@ from multiprocessing.connection import Connection
 
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import Access, CallTrace, Event, FileAction, FileOperation, InjectedFault
+from fencepost.gate.building_blocks.forked_calls import send_outcome
+from fencepost.gate.building_blocks.moments import Moment, call_with_pause, moments_of
+from fencepost.gate.building_blocks.rivals import draw_rivals
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
@@ -17,9 +20,6 @@ from fencepost.gate.reproducer.faults import ENDINGS, ForkEndsDuringCall
 from fencepost.gate.target.functions import CloseStyle
 from fencepost.gate.techniques.exit_handlers import ExitHandlers
 from fencepost.gate.techniques.fork_waits import HANG_AFTER_S, Child
-from fencepost.gate.techniques.forked_calls import send_outcome
-from fencepost.gate.techniques.moments import Moment, call_with_pause, moments_of
-from fencepost.gate.techniques.rivals import draw_rivals
 from fencepost.gate.violations.problems import CallHangs, ForkBlocked
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation

@@ -10,10 +10,10 @@ from multiprocessing.connection import Connection
 from time import monotonic_ns
 from typing import Self
 
+from fencepost.gate.building_blocks.forked_calls import receive_operation
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.stopwatch import Stopwatch
-from fencepost.gate.techniques.forked_calls import receive_operation
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.schedules.sleeping import all_asleep, is_deadlocked, lock_sleep

@@ -11,6 +11,9 @@ from collections.abc import Sequence
 from multiprocessing.connection import Connection
 
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.forked_calls import die_at, receive_operation, send_outcome
+from fencepost.gate.building_blocks.moments import Moment, call_with_pause, moments_of
+from fencepost.gate.building_blocks.rivals import draw_rivals
 from fencepost.gate.engine.clients import FIRST_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
@@ -32,9 +35,6 @@ from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.techniques.exit_handlers import ExitHandlers, keep_temporary_directories
 from fencepost.gate.techniques.fork_exits import end_forks_during_call, give_up_handle
 from fencepost.gate.techniques.fork_waits import Child
-from fencepost.gate.techniques.forked_calls import die_at, receive_operation, send_outcome
-from fencepost.gate.techniques.moments import Moment, call_with_pause, moments_of
-from fencepost.gate.techniques.rivals import draw_rivals
 from fencepost.gate.violations.problems import ForkBlocked, Problem, ProcessExited, SharedConnection
 from fencepost.gate.violations.timeline import FaultEvent, Remark
 from fencepost.model.base import LOCKED, Call

@@ -16,6 +16,7 @@ from types import FrameType
 
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.moments import CodeLocation, Moment, moments_of
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.session import Session
@@ -25,7 +26,6 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.frameworks import Framework, managing_framework
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
-from fencepost.gate.techniques.moments import CodeLocation, Moment, moments_of
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Raised

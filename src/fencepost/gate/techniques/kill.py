@@ -20,6 +20,14 @@ import psutil
 
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.atomicity import (
+    FIRST_OPEN,
+    CrashChecker,
+    parts_with_first_open,
+    scenarios_with_first_open,
+    start_trial,
+)
+from fencepost.gate.building_blocks.forked_calls import portable_tickets, record_kill
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
@@ -27,15 +35,7 @@ from fencepost.gate.reproducer.faults import Killed
 from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
-from fencepost.gate.techniques.atomicity import (
-    FIRST_OPEN,
-    CrashChecker,
-    parts_with_first_open,
-    scenarios_with_first_open,
-    start_trial,
-)
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
-from fencepost.gate.techniques.forked_calls import portable_tickets, record_kill
 from fencepost.gate.techniques.kill_at_effects import killed_at_effects
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
 from fencepost.findings.traces import CallTrace, Milestone
+from fencepost.gate.building_blocks.forked_calls import portable_tickets
+from fencepost.gate.building_blocks.strace import Message, wait_for_detach, wait_for_strace
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
@@ -13,9 +15,7 @@ from fencepost.gate.techniques.disk.events import AllSynced, CallReturned, DiskT
 from fencepost.gate.techniques.disk.losses import describe_loss, loses_names, loses_only_names
 from fencepost.gate.techniques.disk.recorder import record
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
-from fencepost.gate.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
 from fencepost.gate.techniques.disk.units import Cutoffs
-from fencepost.gate.techniques.forked_calls import portable_tickets
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.model.base import CLOSE, Call
 from fencepost.model.history import Operation, in_sequence

@@ -17,6 +17,7 @@ import math
 from collections.abc import Iterable, Sequence
 
 from fencepost.base.errors import ConfigError
+from fencepost.gate.building_blocks.strace import require_strace
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.stats import Stat
@@ -26,7 +27,6 @@ from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.disk.crash_states import crash_states
 from fencepost.gate.techniques.disk.ext4 import Ext4Disk, ext4_crash_states
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
-from fencepost.gate.techniques.disk.strace import require_strace
 from fencepost.gate.techniques.disk_checker import DiskChecker, Failure
 from fencepost.gate.techniques.outages import CrashPoint, Outage, RecordedRun, crash_points, outages_at, record_calls
 from fencepost.gate.violations.violation import Violation

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
+from fencepost.gate.building_blocks.random_programs import run_random_programs
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.random_programs import run_random_programs
 
 PARTS = ("1", "2", "3", "4")  # they differ only in their random choices
 

@@ -12,6 +12,7 @@ from typing import Any
 from fencepost.base.errors import NotApplicable
 from fencepost.base.text import shorten
 from fencepost.findings.kinds import Trigger
+from fencepost.gate.building_blocks.atomicity import check_failed_call
 from fencepost.gate.engine.clients import FIRST_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
@@ -20,7 +21,6 @@ from fencepost.gate.engine.trial import Trial
 from fencepost.gate.reproducer.faults import RequestLost, ResponseLost
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
-from fencepost.gate.techniques.atomicity import check_failed_call
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.violations.timeline import Fault
 from fencepost.model.explore import Scenario

@@ -15,13 +15,7 @@ from multiprocessing.connection import Connection, wait
 from fencepost.base.errors import Unsupported
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
-from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.fork import Fork
-from fencepost.gate.results import SHORT, Priority
-from fencepost.gate.stats import Stat
-from fencepost.gate.target.target import Target
-from fencepost.gate.techniques.atomicity import (
+from fencepost.gate.building_blocks.atomicity import (
     CONTINUE_PROBABILITY,
     FIRST_OPEN,
     CrashChecker,
@@ -30,6 +24,13 @@ from fencepost.gate.techniques.atomicity import (
     scenarios_with_first_open,
     start_trial,
 )
+from fencepost.gate.building_blocks.strace import require_strace, wait_for_detach, wait_for_strace
+from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.fork import Fork
+from fencepost.gate.results import SHORT, Priority
+from fencepost.gate.stats import Stat
+from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.disk.injections import (
     Injection,
@@ -38,7 +39,6 @@ from fencepost.gate.techniques.disk.injections import (
     possible_injections,
     tracing,
 )
-from fencepost.gate.techniques.disk.strace import require_strace, wait_for_detach, wait_for_strace
 from fencepost.gate.techniques.disk.streamed_trace import StreamedTrace, receive_event
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.violation import Violation

@@ -11,6 +11,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.building_blocks.moments import Moment, moments_of
+from fencepost.gate.building_blocks.overlap import have_overlapped
+from fencepost.gate.building_blocks.rivals import draw_rivals, run_and_shrink
 from fencepost.gate.engine.clients import FIRST_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
@@ -20,9 +23,6 @@ from fencepost.gate.reproducer.faults import ThreadPreempted, ThreadsRacing
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
-from fencepost.gate.techniques.moments import Moment, moments_of
-from fencepost.gate.techniques.overlap import have_overlapped
-from fencepost.gate.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.gate.violations.timeline import Fault, FaultEvent
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario

@@ -3,13 +3,13 @@
 from collections.abc import Sequence
 
 from fencepost.base.errors import ConfigError
+from fencepost.gate.building_blocks.random_programs import MAX_PROGRAMS, run_random_programs
 from fencepost.gate.diagnosis.diagnose import diagnose
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.random_programs import MAX_PROGRAMS, run_random_programs
 from fencepost.gate.techniques.version_process import VersionHandles
 from fencepost.gate.violations.violation import AcrossVersions, Violation
 

@@ -15,12 +15,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from fencepost.gate.building_blocks.strace import Message, wait_for_strace
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.techniques.disk.crash_states import crash_states
 from fencepost.gate.techniques.disk.events import ROOT_DIRECTORY, AllSynced, FileChanged, FileSynced, Name, NamesChanged
 from fencepost.gate.techniques.disk.recorder import record
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
-from fencepost.gate.techniques.disk.strace import Message, wait_for_strace
 from fencepost.gate.techniques.disk.units import SECTOR_BYTES
 from fencepost.storage.files.directory import restore_directory, snapshot_directory
 from fencepost.storage.scratch import scratch_directory

@@ -14,9 +14,9 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.gate.building_blocks.strace import traced
+from fencepost.gate.building_blocks.syscall_table import KIND_OF_SYSCALL, SYSCALL_GROUPS, SyscallKind
 from fencepost.gate.engine.fork import Fork
-from fencepost.gate.techniques.disk.strace import traced
-from fencepost.gate.techniques.disk.syscall_table import KIND_OF_SYSCALL, SYSCALL_GROUPS, SyscallKind
 from fencepost.storage.files.trace import display_name
 
 TRACE_LINE = re.compile(r"^(?P<thread>\d+) +(?P<syscall>\w+)\((?P<arguments>.*)", re.MULTILINE)

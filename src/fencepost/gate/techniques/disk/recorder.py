@@ -18,6 +18,8 @@ from pathlib import Path
 from time import monotonic_ns
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.building_blocks.strace import Message, traced
+from fencepost.gate.building_blocks.syscall_table import KIND_OF_SYSCALL, SyscallKind
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.techniques.disk.events import (
     ROOT_DIRECTORY,
@@ -35,8 +37,6 @@ from fencepost.gate.techniques.disk.events import (
     RangeSynced,
 )
 from fencepost.gate.techniques.disk.stops import STOP_OPTIONS, STOPPING_SYSCALLS, ThreadId, stops
-from fencepost.gate.techniques.disk.strace import Message, traced
-from fencepost.gate.techniques.disk.syscall_table import KIND_OF_SYSCALL, SyscallKind
 from fencepost.storage.files.directory import Entry, snapshot_directory
 
 DESCRIPTOR = re.compile(r"(\d+)<")

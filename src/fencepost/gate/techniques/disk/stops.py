@@ -5,8 +5,8 @@ import signal
 from collections.abc import Generator, Iterable, Mapping
 from glob import glob
 
-from fencepost.gate.techniques.disk.strace import syscall_set
-from fencepost.gate.techniques.disk.syscall_table import KIND_OF_SYSCALL, SyscallKind
+from fencepost.gate.building_blocks.strace import syscall_set
+from fencepost.gate.building_blocks.syscall_table import KIND_OF_SYSCALL, SyscallKind
 
 KINDS_WITHOUT_STOP = (
     SyscallKind.READ,  # changes nothing

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.forked_calls import portable_tickets
 from fencepost.gate.engine.activity import Activity
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.clients import FIRST_CLIENT
@@ -15,7 +16,6 @@ from fencepost.gate.engine.pickling import Unpicklable, pickled_copy
 from fencepost.gate.engine.process_host import ProcessHost
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.shared_clock import SharedClock
-from fencepost.gate.techniques.forked_calls import portable_tickets
 from fencepost.gate.techniques.interleave.races import Race
 from fencepost.model.base import WAIT, Call
 from fencepost.model.history import Operation

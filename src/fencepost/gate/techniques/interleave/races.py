@@ -8,8 +8,8 @@ from itertools import permutations
 from random import Random
 from typing import NamedTuple
 
+from fencepost.gate.building_blocks.rivals import FIRST_RIVAL_TICKET, MAX_RIVALS, draw_rivals
 from fencepost.gate.explored import Workload
-from fencepost.gate.techniques.rivals import FIRST_RIVAL_TICKET, MAX_RIVALS, draw_rivals
 from fencepost.model.base import WAIT, Call, Model, Ticket
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario

@@ -7,13 +7,13 @@ from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from functools import partial
 
+from fencepost.gate.building_blocks.rivals import draw_rivals, run_and_shrink
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.tasks import TaskPlan
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.reproducer.faults import TaskOvertaken
 from fencepost.gate.techniques.interleave.trials import count_schedule
-from fencepost.gate.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import LOCKED, Call
 from fencepost.model.explore import Scenario

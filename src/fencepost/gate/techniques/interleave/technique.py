@@ -24,6 +24,7 @@ import contextlib
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 
+from fencepost.gate.building_blocks.rivals import draw_rivals
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.round_robin import round_robin
@@ -35,7 +36,6 @@ from fencepost.gate.techniques.interleave.races import Race, Races, digest
 from fencepost.gate.techniques.interleave.removed_locks import around_removal
 from fencepost.gate.techniques.interleave.tasks import race_tasks
 from fencepost.gate.techniques.interleave.trials import ThreadsDiffer
-from fencepost.gate.techniques.rivals import draw_rivals
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
 

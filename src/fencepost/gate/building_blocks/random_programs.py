@@ -45,7 +45,7 @@ def run_random_programs(context: CheckContext, session: Session, count: int = MA
     # ruff: disable[PLC0415] - Hypothesis is slow to import, and most techniques do not need it
     import hypothesis
 
-    from fencepost.gate.techniques.example_database import example_database
+    from fencepost.gate.building_blocks.example_database import example_database
     # ruff: enable[PLC0415]
 
     runner = _ProgramRunner(context, session)

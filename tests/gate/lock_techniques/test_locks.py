@@ -6,7 +6,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Status
 from tests.check_files import run_check, run_checks, write_check_file
-from tests.gate.techniques.locks import systems
+from tests.gate.lock_techniques import systems
 
 pytestmark = pytest.mark.integration
 

@@ -3,17 +3,17 @@
 from collections.abc import Iterator, Sequence
 from itertools import product
 
+from fencepost.gate.building_blocks.random_programs import PROGRAMS
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.lock_techniques.scripts import OBSERVER, model_of, starts, wait_of
+from fencepost.gate.lock_techniques.trials import trial_after
 from fencepost.gate.report.answers import RESULT_COLUMN_WIDTH, earlier_result_text, result_text
 from fencepost.gate.reproducer.names import letter_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import ANSWERS, Answers, compare_or_keep
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.locks.scripts import OBSERVER, model_of, starts, wait_of
-from fencepost.gate.techniques.locks.trials import trial_after
 from fencepost.gate.techniques.programs import Programs
-from fencepost.gate.techniques.random_programs import PROGRAMS
 from fencepost.gate.violations.problems import WrongResult
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.model.base import WAIT

@@ -17,6 +17,8 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.tasks import TaskOutcome, TaskPlan
+from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
+from fencepost.gate.lock_techniques.trials import LockTrial, scenarios, trial_after, with_fewest_probes
 from fencepost.gate.reproducer.faults import ForkEnds, TaskCancelled
 from fencepost.gate.reproducer.holders import KilledAt
 from fencepost.gate.results import SHORT
@@ -29,8 +31,6 @@ from fencepost.gate.techniques.exit_handlers import keep_temporary_directories
 from fencepost.gate.techniques.fork_exits import give_up_handle
 from fencepost.gate.techniques.forks import FORKS, Forks
 from fencepost.gate.techniques.kill import KILLS, Kill
-from fencepost.gate.techniques.locks.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
-from fencepost.gate.techniques.locks.trials import LockTrial, scenarios, trial_after, with_fewest_probes
 from fencepost.gate.techniques.with_cancellation import ENDS_OF_WAITS
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent

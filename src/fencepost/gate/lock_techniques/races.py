@@ -10,6 +10,8 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.process_host import PipeLink, ProcessHost
+from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, probes, starts, wait_of
+from fencepost.gate.lock_techniques.trials import scenarios, trial_after, with_fewest_probes
 from fencepost.gate.reproducer.faults import Scheduled
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.target.target import Target
@@ -18,8 +20,6 @@ from fencepost.gate.techniques.interleave.actors import ActorLog, Caller
 from fencepost.gate.techniques.interleave.findings import new_independence
 from fencepost.gate.techniques.interleave.technique import SCHEDULES_PER_SEQUENCE, Interleave, budget
 from fencepost.gate.techniques.interleave.trials import SCHEDULES, actor_logs, raise_actors_error
-from fencepost.gate.techniques.locks.scripts import Start, calls_in, model_of, probes, starts, wait_of
-from fencepost.gate.techniques.locks.trials import scenarios, trial_after, with_fewest_probes
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import WAIT

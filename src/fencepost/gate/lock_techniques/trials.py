@@ -9,8 +9,8 @@ from fencepost.gate.engine.client_processes import Client, ClientProcesses
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
+from fencepost.gate.lock_techniques.scripts import model_of
 from fencepost.gate.stats import SCENARIOS, TOTAL
-from fencepost.gate.techniques.locks.scripts import model_of
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.violation import LockHolders, Violation
 from fencepost.model.clients import ClientCall, Script
