@@ -48,7 +48,7 @@ MAY_USE_LINUX = (
     # These need Linux by nature, and ask first, or are reached only through a module that does.
     "fencepost.storage.time.faketime",
     "fencepost.gate.building_blocks.strace",
-    "fencepost.gate.techniques.disk",
+    "fencepost.gate.techniques.power_cut",
     "fencepost.gate.techniques.syscalls",
     "fencepost.sandbox.kernel",
     "fencepost.web.replay.limits",

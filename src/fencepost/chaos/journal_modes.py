@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fencepost.gate.runner import Check, Runner
 from fencepost.gate.stats import Stats
-from fencepost.gate.techniques.power_cut import BROKEN_DISKS, DISKS, LOST_CALLS, PowerLoss
+from fencepost.gate.techniques.power_cut.technique import BROKEN_DISKS, DISKS, LOST_CALLS, PowerLoss
 
 JOURNAL_MODES = ("DELETE", "TRUNCATE", "PERSIST", "WAL")
 SYNCHRONOUS_LEVELS = ("OFF", "NORMAL", "FULL", "EXTRA")

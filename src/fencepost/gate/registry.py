@@ -15,22 +15,22 @@ from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers
 from fencepost.gate.techniques.base import Technique
-from fencepost.gate.techniques.blocked import Blocked
-from fencepost.gate.techniques.cancel import Cancel
+from fencepost.gate.techniques.blocked.technique import Blocked
+from fencepost.gate.techniques.cancel.technique import Cancel
+from fencepost.gate.techniques.cancel.with_cancellation import WithCancellation
 from fencepost.gate.techniques.clock.technique import Clock
-from fencepost.gate.techniques.crowd import Crowd
-from fencepost.gate.techniques.forks import Forks
+from fencepost.gate.techniques.crowd.technique import Crowd
+from fencepost.gate.techniques.forks.technique import Forks
 from fencepost.gate.techniques.interleave.technique import Interleave
 from fencepost.gate.techniques.interrupt import Interrupt
 from fencepost.gate.techniques.kill import Kill
-from fencepost.gate.techniques.power_cut import PowerLoss
+from fencepost.gate.techniques.power_cut.technique import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay
 from fencepost.gate.techniques.server import ServerFaults
-from fencepost.gate.techniques.syscalls import Syscalls
+from fencepost.gate.techniques.syscalls.technique import Syscalls
 from fencepost.gate.techniques.threads import Threads
-from fencepost.gate.techniques.versions import Versions
-from fencepost.gate.techniques.with_cancellation import WithCancellation
+from fencepost.gate.techniques.versions.technique import Versions
 
 
 def techniques_for(target: Target) -> list[Technique]:

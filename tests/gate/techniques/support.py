@@ -1,17 +1,22 @@
 """Runs checks on check files that are given as text, and runs the reproducers that they print."""
 
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.runner import Check, Result, Runner, Status
 from tests.check_files import run_check, write_check_file
 
 ROOT = Path(__file__).parents[3]
+
+needs_strace = pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
 PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
 
 

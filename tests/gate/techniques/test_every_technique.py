@@ -5,7 +5,6 @@ import pytest
 from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.runner import Runner, Status
 from tests.check_files import write_check_file
-from tests.gate.techniques.disk.support import needs_strace
 from tests.gate.techniques.inboxes import (
     INBOX,
     INBOX_FILE,
@@ -13,7 +12,7 @@ from tests.gate.techniques.inboxes import (
     TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT,
     open_that_executes,
 )
-from tests.gate.techniques.support import run_technique
+from tests.gate.techniques.support import needs_strace, run_technique
 
 pytestmark = pytest.mark.integration
 

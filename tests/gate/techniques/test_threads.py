@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, Status
-from fencepost.gate.techniques.crowd import CALLS
+from fencepost.gate.techniques.crowd.technique import CALLS
 from fencepost.gate.techniques.threads import RIVAL_CALLS
 from tests.check_files import write_check_file
 from tests.cli.helpers import INBOX

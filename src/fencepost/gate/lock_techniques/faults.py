@@ -25,13 +25,13 @@ from fencepost.gate.results import SHORT
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.cancel import Cancel
-from fencepost.gate.techniques.cancellation import CANCELLATIONS, retry_with_patience
-from fencepost.gate.techniques.exit_handlers import keep_temporary_directories
-from fencepost.gate.techniques.fork_exits import give_up_handle
-from fencepost.gate.techniques.forks import FORKS, Forks
+from fencepost.gate.techniques.cancel.cancellation import CANCELLATIONS, retry_with_patience
+from fencepost.gate.techniques.cancel.technique import Cancel
+from fencepost.gate.techniques.cancel.with_cancellation import ENDS_OF_WAITS
+from fencepost.gate.techniques.forks.exit_handlers import keep_temporary_directories
+from fencepost.gate.techniques.forks.exits import give_up_handle
+from fencepost.gate.techniques.forks.technique import FORKS, Forks
 from fencepost.gate.techniques.kill import KILLS, Kill
-from fencepost.gate.techniques.with_cancellation import ENDS_OF_WAITS
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
