@@ -1,4 +1,4 @@
-"""Each fault renders itself as a use of the tool that injects it."""
+"""Each fault is rendered as a use of the tool that injects it."""
 
 import pickle
 from dataclasses import dataclass, replace
@@ -6,8 +6,9 @@ from signal import SIGTERM
 
 import pytest
 
-from fencepost.gate.reproducer import faults
-from fencepost.gate.reproducer.turns import Turn
+from fencepost.gate.reproducer.faults import _render_built_in
+from fencepost.gate.violations import faults
+from fencepost.gate.violations.faults import Turn
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import Call, Ticket
 from fencepost.model.history import Operation
@@ -99,6 +100,11 @@ def test_what_a_child_process_prints_appears_once_in_a_pipe(write, output_of, mo
     assert output_of(write(CHECK_FILE, [FaultEvent(faults.CalledInFork(), SIZE)]).lines) == ["expected: 0", "actual: 2"]
 
 
+def test_each_built_in_fault_can_be_rendered():
+    built_in = {cls for cls in faults.Fault.__subclasses__() if cls.__module__ == faults.__name__}
+    assert built_in == _render_built_in.registry.keys() - {object}
+
+
 def repeat(call, times):
     for _ in range(times):
         call()
@@ -112,8 +118,14 @@ class Repeated:
         return [*writer.new_handles(), *writer.define_call(), *writer.invoke(repeat, self.times)]
 
 
-def test_a_new_fault_needs_no_change_to_the_writer(write):
-    lines = write(CHECK_FILE, [FaultEvent(Repeated(3), SIZE)]).lines
+@dataclass(frozen=True)
+class RepeatedInFork(faults.CalledInFork, Repeated):
+    """A subclass of a built-in fault, whose ``render`` method must take precedence."""
+
+
+@pytest.mark.parametrize("fault", [Repeated(3), RepeatedInFork(3)])
+def test_a_new_fault_needs_no_change_to_the_writer(write, fault):
+    lines = write(CHECK_FILE, [FaultEvent(fault, SIZE)]).lines
     assert f"from {__name__} import repeat" in lines
     start = lines.index("    shop = [1, 2]")
     assert lines[start + 1 : start + 4] == (

@@ -1,6 +1,7 @@
 import pytest
 
-from fencepost.gate.reproducer.turns import Turn, turns_of
+from fencepost.gate.reproducer.turns import turns_of
+from fencepost.gate.violations.faults import Turn
 from fencepost.schedules.executions import Action, Execution, Request, Step, Wait
 
 pytestmark = pytest.mark.unit

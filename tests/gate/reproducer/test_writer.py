@@ -6,8 +6,8 @@ import pytest
 
 from fencepost.findings.formatting import formatted
 from fencepost.gate.reproducer.expectation import Ending
-from fencepost.gate.reproducer.faults import Killed
 from fencepost.gate.target.functions import CloseStyle
+from fencepost.gate.violations.faults import Killed
 from fencepost.gate.violations.problems import CallHangs, OpenFailed, ResourceLeaked, WrongState
 from fencepost.gate.violations.timeline import (
     Cancellation,

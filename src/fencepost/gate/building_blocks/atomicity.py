@@ -10,8 +10,9 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.target.target import Target
+from fencepost.gate.violations.faults import Fault
 from fencepost.gate.violations.problems import CorruptDatabase, PartialSchema
-from fencepost.gate.violations.timeline import Fault, FaultEvent
+from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import Raised
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario

@@ -14,9 +14,9 @@ from typing import Any
 from fencepost.findings.traces import Milestone
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import FunctionReturn
 from fencepost.gate.target.frameworks import FRAMEWORK_PACKAGES, FRAMEWORKS, WEB_PACKAGES
 from fencepost.gate.target.target import Target
+from fencepost.gate.violations.faults import FunctionReturn
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation

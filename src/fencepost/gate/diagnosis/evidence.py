@@ -10,7 +10,8 @@ from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.gate.diagnosis.changed_results import ChangedResults
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.engine.observer import PROBING_CLIENT
-from fencepost.gate.reproducer import faults
+from fencepost.gate.violations import faults
+from fencepost.gate.violations.faults import Fault
 from fencepost.gate.violations.problems import (
     AfterClockChange,
     AfterPowerLoss,
@@ -20,7 +21,6 @@ from fencepost.gate.violations.problems import (
 )
 from fencepost.gate.violations.timeline import (
     ClockChanged,
-    Fault,
     FaultEvent,
     PendingCancellation,
     PowerRestored,

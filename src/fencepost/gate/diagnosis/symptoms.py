@@ -10,7 +10,7 @@ from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import condition, joined, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.diagnosis.wrong_effects import explain_effects
-from fencepost.gate.reproducer.faults import ENDINGS
+from fencepost.gate.violations.faults import ENDINGS
 from fencepost.gate.violations.problems import (
     AfterClockChange,
     AfterPowerLoss,

@@ -18,7 +18,8 @@ from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.task_tracing import traced
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
-from fencepost.gate.violations.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, TimelineStep
+from fencepost.gate.violations.faults import Fault
+from fencepost.gate.violations.timeline import CancelledCall, FaultEvent, PendingCancellation, TimelineStep
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.tasks import cancelled, meanwhile

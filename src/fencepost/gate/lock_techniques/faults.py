@@ -19,8 +19,6 @@ from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.tasks import TaskOutcome, TaskPlan
 from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
 from fencepost.gate.lock_techniques.trials import LockTrial, scenarios, trial_after, with_fewest_probes
-from fencepost.gate.reproducer.faults import ForkEnds, TaskCancelled
-from fencepost.gate.reproducer.holders import KilledAt
 from fencepost.gate.results import SHORT
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
@@ -32,6 +30,7 @@ from fencepost.gate.techniques.forks.exit_handlers import keep_temporary_directo
 from fencepost.gate.techniques.forks.exits import give_up_handle
 from fencepost.gate.techniques.forks.technique import FORKS, Forks
 from fencepost.gate.techniques.kill import KILLS, Kill
+from fencepost.gate.violations.faults import ForkEnds, KilledAt, TaskCancelled
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation

@@ -12,7 +12,6 @@ from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.process_host import PipeLink, ProcessHost
 from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, probes, starts, wait_of
 from fencepost.gate.lock_techniques.trials import scenarios, trial_after, with_fewest_probes
-from fencepost.gate.reproducer.faults import Scheduled
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
@@ -20,6 +19,7 @@ from fencepost.gate.techniques.interleave.actors import ActorLog, Caller
 from fencepost.gate.techniques.interleave.findings import new_independence
 from fencepost.gate.techniques.interleave.technique import SCHEDULES_PER_SEQUENCE, Interleave, budget
 from fencepost.gate.techniques.interleave.trials import SCHEDULES, actor_logs, raise_actors_error
+from fencepost.gate.violations.faults import Scheduled
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import WAIT

@@ -6,7 +6,7 @@ A reproducer is plain Python on the code under test. This package represents sou
 - ``symptoms`` says which part of a violation the program must show.
 - ``steps`` writes the steps of a timeline, and ``calls`` a single call, with ``inliner`` and ``literals``.
 - ``listing`` writes the programs that a violation gives line by line.
-- ``faults`` holds the built-in faults, which render themselves with the helpers in ``fault_writer``.
+- ``faults`` writes a call with its fault, using the helpers in ``fault_writer``.
 - ``check_file`` supplies the imports and definitions that a program needs, and ``names`` its variables.
 - ``docstring`` says what a program shows. ``fencepost.gate.runner.confirmation`` formats the program, and runs it.
 - ``standalone`` replaces imports from Fencepost by their source.

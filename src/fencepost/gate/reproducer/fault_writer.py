@@ -1,4 +1,4 @@
-"""The building blocks from which a ``Fault`` renders itself.
+"""The helpers with which the lines for a ``Fault`` are written.
 
 Nearly every fault defines one function for the operation and one for its rivals, and passes them to a *tool*: a
 function from ``fencepost.program`` that injects the fault.

@@ -1,20 +1,42 @@
-"""The faults that the built-in techniques inject. Each is a ``timeline.Fault``, and writes its own reproducer lines.
-
-Statements are counted from 1. If a fault's reproducer opens the handle within the function of the call, the statements
-of ``open`` count, too.
-"""
+"""Writes the lines of a reproducer that make a call with a fault. Each built-in fault has a function here."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from functools import singledispatch
 from signal import Signals
+from typing import Protocol, runtime_checkable
 
 from fencepost.gate.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.gate.reproducer.expectation import ACTUAL
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Tool, with_own_handle
 from fencepost.gate.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
 from fencepost.gate.reproducer.lines import indented, suppressing_errors
-from fencepost.gate.reproducer.turns import Turn
-from fencepost.model.base import CLOSE, EXIT
+from fencepost.gate.violations.faults import (
+    ENDINGS,
+    BriefWriteLock,
+    CalledInFork,
+    CalledInTwoForks,
+    Fault,
+    ForkedDuringCall,
+    ForkEnds,
+    ForkEndsDuringCall,
+    Interrupted,
+    Killed,
+    KilledAt,
+    KilledAtEffect,
+    RacingWithFork,
+    ReadLockHeld,
+    RequestLost,
+    ResponseLost,
+    Scheduled,
+    TaskCancelled,
+    TaskCancelledBeforeResult,
+    TaskOvertaken,
+    ThreadPreempted,
+    ThreadsRacing,
+    Turn,
+    WriteLockHeld,
+)
+from fencepost.model.base import CLOSE
 from fencepost.program.effect_log import killed_at_effect
 from fencepost.program.forks import (
     beside_a_copy,
@@ -33,44 +55,48 @@ from fencepost.program.threads import at_once, in_two_threads
 from fencepost.program.turns import CALL, TURN_TIMEOUT_S, in_turns
 
 
-@dataclass(frozen=True)
-class FunctionReturn:
-    """The moment within a call at which a C function with this name returns for the ``number``-th time."""
+@runtime_checkable
+class CustomFault(Protocol):
+    """A fault that writes its own lines, so that a new technique needs no change to this package."""
 
-    function: str
-    number: int
+    def render(self, writer: FaultWriter, /) -> list[str]:
+        """Return the lines of a reproducer that make the call with this fault."""
 
-    def __str__(self) -> str:
-        return f"when call {self.number} of the C function {self.function}() returns"
+
+def render_fault(fault: Fault, writer: FaultWriter) -> list[str]:
+    """Return the lines of a reproducer that make the call with a fault."""
+    if isinstance(fault, CustomFault):
+        return fault.render(writer)
+    return _render_built_in(fault, writer)
+
+
+@singledispatch
+def _render_built_in(fault: Fault, _writer: FaultWriter) -> list[str]:
+    raise TypeError(f"the fault {type(fault).__name__} needs a render() method")
 
 
 # Crashes and signals
 
 
-@dataclass(frozen=True)
-class Killed:
-    """The process is killed before a statement. If ``statement`` is None, it is killed after the call returns."""
-
-    statement: int | None
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        tool = writer.storage_tool("killed")
-        if self.statement is None:
-            announcement = writer.calls.announce(f"{writer.function}() returned")
-            return [*_define_victim(writer, "as soon as the call has returned", announcement), *writer.invoke(tool)]
-        return [*_define_victim(writer, _before(self.statement)), *writer.invoke(tool, self.statement)]
+@_render_built_in.register
+def _killed(fault: Killed, writer: FaultWriter) -> list[str]:
+    tool = writer.storage_tool("killed")
+    if fault.statement is None:
+        announcement = writer.calls.announce(f"{writer.function}() returned")
+        return [*_define_victim(writer, "as soon as the call has returned", announcement), *writer.invoke(tool)]
+    return [*_define_victim(writer, _before(fault.statement)), *writer.invoke(tool, fault.statement)]
 
 
-@dataclass(frozen=True)
-class KilledAtEffect:
-    """The process is killed just before or just after its call of an effect with this number, counted from 1."""
+@_render_built_in.register
+def _killed_at(_fault: KilledAt, writer: FaultWriter) -> list[str]:
+    """Return the call alone. It is a turn that kills its process."""
+    return writer.call_lines
 
-    number: int
-    is_after: bool
 
-    def render(self, writer: FaultWriter) -> list[str]:
-        when = f"just {'after' if self.is_after else 'before'} its effect number {self.number}"
-        return [*_define_victim(writer, when), *writer.invoke(killed_at_effect, self.number, f"after={self.is_after}")]
+@_render_built_in.register
+def _killed_at_effect(fault: KilledAtEffect, writer: FaultWriter) -> list[str]:
+    when = f"just {'after' if fault.is_after else 'before'} its effect number {fault.number}"
+    return [*_define_victim(writer, when), *writer.invoke(killed_at_effect, fault.number, f"after={fault.is_after}")]
 
 
 def _define_victim(writer: FaultWriter, when: str, epilogue: Sequence[str] = ()) -> list[str]:
@@ -84,24 +110,18 @@ def _define_victim(writer: FaultWriter, when: str, epilogue: Sequence[str] = ())
     ]
 
 
-@dataclass(frozen=True)
-class Interrupted:
-    """A signal arrives in the middle of the call."""
-
-    at: FunctionReturn
-    signal: Signals = Signals.SIGINT
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        arguments = [self.at.number, repr(self.at.function)]
-        if self.signal != Signals.SIGINT:
-            arguments.append(f"signal.{self.signal.name}")
-        signal_name = "SIGINT (Ctrl-C)" if self.signal == Signals.SIGINT else self.signal.name
-        return [
-            *writer.new_handles(),
-            *writer.define_call(),
-            *writer.comment(f"Deliver {signal_name} {self.at}."),
-            *writer.invoke(interrupted, *arguments),
-        ]
+@_render_built_in.register
+def _interrupted(fault: Interrupted, writer: FaultWriter) -> list[str]:
+    arguments = [fault.at.number, repr(fault.at.function)]
+    if fault.signal != Signals.SIGINT:
+        arguments.append(f"signal.{fault.signal.name}")
+    signal_name = "SIGINT (Ctrl-C)" if fault.signal == Signals.SIGINT else fault.signal.name
+    return [
+        *writer.new_handles(),
+        *writer.define_call(),
+        *writer.comment(f"Deliver {signal_name} {fault.at}."),
+        *writer.invoke(interrupted, *arguments),
+    ]
 
 
 def _before(statement: int) -> str:
@@ -111,108 +131,79 @@ def _before(statement: int) -> str:
 # Other clients
 
 
-@dataclass(frozen=True)
-class Scheduled:
-    """The call and its rivals take turns, each client in a process of its own. An actor's number is its client's."""
-
-    turns: tuple[Turn, ...]
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        point_names = {turn.point_name for turn in self.turns}
-        handles = writer.no_handles()
-        names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
-        turns = [turn_argument(names[turn.actor], turn.point, _comment_on(turn)) for turn in self.turns]
-        watchers = watchers_for(point_names, writer.calls.dialect)
-        timeout_s = writer.sleep_s + TURN_TIMEOUT_S if writer.sleep_s else None
-        writer.tools += [*watchers, in_turns]
-        writer.may_block = False  # the waits must be real
-        return [*handles, *definitions, *writer.comment(EXPLANATION), *call_of_in_turns(turns, watchers, timeout_s)]
+@_render_built_in.register
+def _scheduled(fault: Scheduled, writer: FaultWriter) -> list[str]:
+    point_names = {turn.point_name for turn in fault.turns}
+    handles = writer.no_handles()
+    names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
+    turns = [turn_argument(names[turn.actor], turn.point, _comment_on(turn)) for turn in fault.turns]
+    watchers = watchers_for(point_names, writer.calls.dialect)
+    timeout_s = writer.sleep_s + TURN_TIMEOUT_S if writer.sleep_s else None
+    writer.tools += [*watchers, in_turns]
+    writer.may_block = False  # the waits must be real
+    return [*handles, *definitions, *writer.comment(EXPLANATION), *call_of_in_turns(turns, watchers, timeout_s)]
 
 
 def _comment_on(turn: Turn) -> str:
     return "it has to wait for a lock before that" if turn.waits else turn.request
 
 
-@dataclass(frozen=True)
-class ReadLockHeld:
-    """Another connection holds a read lock during the whole call."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        handles = writer.new_handles()  # first, since the lock may keep a new handle from opening
-        writer.may_block = True
-        return [
-            *handles,
-            "",
-            *writer.comment("Run the call while another connection holds a read lock."),
-            f"with {writer.use(writer.storage_tool('while_read'))}(address={writer.calls.address}):",
-            *indented(writer.call_lines),
-        ]
+@_render_built_in.register
+def _read_lock_held(_fault: ReadLockHeld, writer: FaultWriter) -> list[str]:
+    handles = writer.new_handles()  # first, since the lock may keep a new handle from opening
+    writer.may_block = True
+    return [
+        *handles,
+        "",
+        *writer.comment("Run the call while another connection holds a read lock."),
+        f"with {writer.use(writer.storage_tool('while_read'))}(address={writer.calls.address}):",
+        *indented(writer.call_lines),
+    ]
 
 
-@dataclass(frozen=True)
-class WriteLockHeld:
-    """Another connection takes a write lock before a statement, and holds it until the call is over."""
-
-    statement: int
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.may_block = True
-        handles = writer.no_handles()
-        # The tool sees only connections that are opened within the call. Later steps must use the same handle.
-        opening = writer.opening_for_program()
-        writer.handles.note_opened(client=0)
-        tool = writer.storage_tool("while_written")
-        return [
-            *handles,
-            *writer.define_call(opening),
-            *writer.comment(f"Run the call. Just {_before(self.statement)}, {writer.calls.dialect.write_lock}."),
-            *writer.invoke_in_current_loop(tool, self.statement, f"address={writer.calls.address}", prelude=opening),
-        ]
+@_render_built_in.register
+def _write_lock_held(fault: WriteLockHeld, writer: FaultWriter) -> list[str]:
+    writer.may_block = True
+    handles = writer.no_handles()
+    # The tool sees only connections that are opened within the call. Later steps must use the same handle.
+    opening = writer.opening_for_program()
+    writer.handles.note_opened(client=0)
+    tool = writer.storage_tool("while_written")
+    return [
+        *handles,
+        *writer.define_call(opening),
+        *writer.comment(f"Run the call. Just {_before(fault.statement)}, {writer.calls.dialect.write_lock}."),
+        *writer.invoke_in_current_loop(tool, fault.statement, f"address={writer.calls.address}", prelude=opening),
+    ]
 
 
-@dataclass(frozen=True)
-class BriefWriteLock:
-    """Another connection takes a write lock before a statement of SQLite, and soon releases it."""
-
-    statement: int
-    creates_storage: bool
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        handles = [] if self.creates_storage else writer.no_handles()
-        opening = [] if writer.has_failed_to_open else writer.calls.open()
-        return [
-            *handles,
-            *writer.define_call(opening),
-            *writer.comment(f"Run the call. Just {_before(self.statement)}, another connection starts a short write."),
-            *writer.invoke_in_current_loop(
-                during_write, self.statement, f"address={writer.calls.address}", prelude=opening
-            ),
-        ]
+@_render_built_in.register
+def _brief_write_lock(fault: BriefWriteLock, writer: FaultWriter) -> list[str]:
+    handles = [] if fault.creates_storage else writer.no_handles()
+    opening = [] if writer.has_failed_to_open else writer.calls.open()
+    return [
+        *handles,
+        *writer.define_call(opening),
+        *writer.comment(f"Run the call. Just {_before(fault.statement)}, another connection starts a short write."),
+        *writer.invoke_in_current_loop(
+            during_write, fault.statement, f"address={writer.calls.address}", prelude=opening
+        ),
+    ]
 
 
 # Connections to a server
 
 
-@dataclass(frozen=True)
-class RequestLost:
-    """The connection breaks before a statement reaches the server."""
-
-    statement: int
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        comment = f"Break the connection before the call's request number {self.statement} reaches the server."
-        return _with_broken_connection(writer, writer.storage_tool("disconnected"), self.statement, comment)
+@_render_built_in.register
+def _request_lost(fault: RequestLost, writer: FaultWriter) -> list[str]:
+    comment = f"Break the connection before the call's request number {fault.statement} reaches the server."
+    return _with_broken_connection(writer, writer.storage_tool("disconnected"), fault.statement, comment)
 
 
-@dataclass(frozen=True)
-class ResponseLost:
-    """The server executes a statement, but the connection breaks before the response arrives."""
-
-    statement: int
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        comment = f"Let the server execute the call's request number {self.statement}, but lose the response."
-        return _with_broken_connection(writer, writer.storage_tool("unanswered"), self.statement, comment)
+@_render_built_in.register
+def _response_lost(fault: ResponseLost, writer: FaultWriter) -> list[str]:
+    comment = f"Let the server execute the call's request number {fault.statement}, but lose the response."
+    return _with_broken_connection(writer, writer.storage_tool("unanswered"), fault.statement, comment)
 
 
 def _with_broken_connection(writer: FaultWriter, tool: Tool, statement: int, comment: str) -> list[str]:
@@ -230,36 +221,26 @@ def _with_broken_connection(writer: FaultWriter, tool: Tool, statement: int, com
 # Threads that share a handle
 
 
-@dataclass(frozen=True)
-class ThreadPreempted:
-    """The rivals run in a second thread while the call is paused."""
-
-    at: FunctionReturn
-    rival_at: FunctionReturn | None = None
-    """Where the second thread pauses until the call is over. None if it does not pause."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("thread")
-        arguments = [self.at.number, writer.rival_name, repr(self.at.function)]
-        comment = f"Pause thread A {self.at}, and run thread B."
-        if self.rival_at is not None:
-            arguments += [self.rival_at.number, repr(self.rival_at.function)]
-            comment += f" Pause B {self.rival_at}, until A has finished."
-        return [*_on_shared_handle(writer), *writer.comment(comment), *writer.invoke(in_two_threads, *arguments)]
+@_render_built_in.register
+def _thread_preempted(fault: ThreadPreempted, writer: FaultWriter) -> list[str]:
+    writer.name_actors("thread")
+    arguments = [fault.at.number, writer.rival_name, repr(fault.at.function)]
+    comment = f"Pause thread A {fault.at}, and run thread B."
+    if fault.rival_at is not None:
+        arguments += [fault.rival_at.number, repr(fault.rival_at.function)]
+        comment += f" Pause B {fault.rival_at}, until A has finished."
+    return [*_on_shared_handle(writer), *writer.comment(comment), *writer.invoke(in_two_threads, *arguments)]
 
 
-@dataclass(frozen=True)
-class ThreadsRacing:
-    """The call and its rivals run in two threads at full speed."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("thread")
-        writer.depends_on_timing = True
-        return [
-            *_on_shared_handle(writer),
-            *writer.comment("Run both threads concurrently."),
-            *writer.invoke(at_once, writer.rival_name),
-        ]
+@_render_built_in.register
+def _threads_racing(_fault: ThreadsRacing, writer: FaultWriter) -> list[str]:
+    writer.name_actors("thread")
+    writer.depends_on_timing = True
+    return [
+        *_on_shared_handle(writer),
+        *writer.comment("Run both threads concurrently."),
+        *writer.invoke(at_once, writer.rival_name),
+    ]
 
 
 def _on_shared_handle(writer: FaultWriter, rival_prelude: Sequence[str] = ()) -> list[str]:
@@ -270,64 +251,47 @@ def _on_shared_handle(writer: FaultWriter, rival_prelude: Sequence[str] = ()) ->
 # Child processes that inherit a handle
 
 
-@dataclass(frozen=True)
-class CalledInFork:
-    """A child process runs the call."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        return [
-            *writer.new_handles(),
-            *writer.define_call(writer.after_fork()),
-            *writer.comment("Fork, and run the call in the child process, on the handle that it inherits."),
-            *writer.invoke(in_a_copy),
-        ]
+@_render_built_in.register
+def _called_in_fork(_fault: CalledInFork, writer: FaultWriter) -> list[str]:
+    return [
+        *writer.new_handles(),
+        *writer.define_call(writer.after_fork()),
+        *writer.comment("Fork, and run the call in the child process, on the handle that it inherits."),
+        *writer.invoke(in_a_copy),
+    ]
 
 
-@dataclass(frozen=True)
-class ForkEnds:
-    """A child process closes the handle, or exits without closing it. The operation stands for that."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        return [
-            *writer.new_handles(),
-            *_define_ending(writer, writer.function),
-            *writer.comment(f"Fork a child process that {ENDINGS[writer.function]}."),
-            f"{writer.use(in_a_copy)}({writer.calls.names.variable('child')})",
-        ]
+@_render_built_in.register
+def _fork_ends(_fault: ForkEnds, writer: FaultWriter) -> list[str]:
+    return [
+        *writer.new_handles(),
+        *_define_ending(writer, writer.function),
+        *writer.comment(f"Fork a child process that {ENDINGS[writer.function]}."),
+        f"{writer.use(in_a_copy)}({writer.calls.names.variable('child')})",
+    ]
 
 
-@dataclass(frozen=True)
-class ForkEndsDuringCall:
-    """A second thread forks while the call is paused. The child ends, and then any rival runs in another process."""
-
-    at: FunctionReturn
-    ending: str
-    """A key of ``ENDINGS``."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("process")
-        lines = writer.no_handles()
-        arguments = [self.at.number, repr(self.at.function), writer.calls.names.variable("child")]
-        comment = f"Pause process A {self.at}. Another of its threads then forks a child that {ENDINGS[self.ending]}."
-        if writer.rival_lines:
-            run_rival = writer.calls.names.variable(f"run_{writer.rival_name}")
-            body = with_own_handle(writer.calls, writer.rival_lines, client=1)
-            lines += writer.define_synchronously(writer.rival_name, body)
-            lines.append(f"{run_rival} = {writer.use(forked_in_advance)}({writer.rival_name})")
-            arguments.append(f"then={run_rival}")
-            comment += " Run process B before A continues."
-        return [
-            *lines,
-            *writer.new_handles(),
-            *writer.define_call(),
-            *_define_ending(writer, self.ending),
-            *writer.comment(comment),
-            *writer.invoke(child_ends_within, *arguments),
-        ]
-
-
-ENDINGS = {EXIT: "exits", CLOSE: "closes the handle"}
-"""What a child process can do to be rid of a handle, by the name of the call that stands for it."""
+@_render_built_in.register
+def _fork_ends_during_call(fault: ForkEndsDuringCall, writer: FaultWriter) -> list[str]:
+    writer.name_actors("process")
+    lines = writer.no_handles()
+    arguments = [fault.at.number, repr(fault.at.function), writer.calls.names.variable("child")]
+    comment = f"Pause process A {fault.at}. Another of its threads then forks a child that {ENDINGS[fault.ending]}."
+    if writer.rival_lines:
+        run_rival = writer.calls.names.variable(f"run_{writer.rival_name}")
+        body = with_own_handle(writer.calls, writer.rival_lines, client=1)
+        lines += writer.define_synchronously(writer.rival_name, body)
+        lines.append(f"{run_rival} = {writer.use(forked_in_advance)}({writer.rival_name})")
+        arguments.append(f"then={run_rival}")
+        comment += " Run process B before A continues."
+    return [
+        *lines,
+        *writer.new_handles(),
+        *writer.define_call(),
+        *_define_ending(writer, fault.ending),
+        *writer.comment(comment),
+        *writer.invoke(child_ends_within, *arguments),
+    ]
 
 
 def _define_ending(writer: FaultWriter, ending: str) -> list[str]:
@@ -340,89 +304,61 @@ def _define_ending(writer: FaultWriter, ending: str) -> list[str]:
     return writer.define_synchronously(writer.calls.names.variable("child"), body or ["pass"])
 
 
-@dataclass(frozen=True)
-class ForkedDuringCall:
-    """A second thread forks while the call is paused, and the rivals run in the child process."""
-
-    at: FunctionReturn
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("process")
-        return [
-            *_on_shared_handle(writer, writer.after_fork()),
-            *writer.comment(f"Pause process A {self.at}. Another of its threads then forks process B."),
-            *writer.invoke(copied_within, self.at.number, writer.rival_name, repr(self.at.function)),
-        ]
+@_render_built_in.register
+def _forked_during_call(fault: ForkedDuringCall, writer: FaultWriter) -> list[str]:
+    writer.name_actors("process")
+    return [
+        *_on_shared_handle(writer, writer.after_fork()),
+        *writer.comment(f"Pause process A {fault.at}. Another of its threads then forks process B."),
+        *writer.invoke(copied_within, fault.at.number, writer.rival_name, repr(fault.at.function)),
+    ]
 
 
-@dataclass(frozen=True)
-class RacingWithFork:
-    """The rivals run in a child process, concurrently with the call."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("process")
-        writer.depends_on_timing = True
-        return [
-            *_on_shared_handle(writer, writer.after_fork()),
-            *writer.comment("Fork process B, and run it concurrently with process A."),
-            *writer.invoke(beside_a_copy, writer.rival_name),
-        ]
+@_render_built_in.register
+def _racing_with_fork(_fault: RacingWithFork, writer: FaultWriter) -> list[str]:
+    writer.name_actors("process")
+    writer.depends_on_timing = True
+    return [
+        *_on_shared_handle(writer, writer.after_fork()),
+        *writer.comment("Fork process B, and run it concurrently with process A."),
+        *writer.invoke(beside_a_copy, writer.rival_name),
+    ]
 
 
-@dataclass(frozen=True)
-class CalledInTwoForks:
-    """Two child processes run the call on a handle that has been used, and get no response on its connections."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        (invocation,) = writer.invoke(forks_share_connection)
-        return [
-            *writer.handles.open([0]),
-            *writer.define_synchronously(writer.call_name, [*writer.after_fork(), *writer.call_lines]),
-            *writer.comment("Run the call in two child processes. Do both await a response on the same connection?"),
-            *writer.calls.expect("False"),
-            *writer.calls.show(ACTUAL, invocation, "True"),
-        ]
+@_render_built_in.register
+def _called_in_two_forks(_fault: CalledInTwoForks, writer: FaultWriter) -> list[str]:
+    (invocation,) = writer.invoke(forks_share_connection)
+    return [
+        *writer.handles.open([0]),
+        *writer.define_synchronously(writer.call_name, [*writer.after_fork(), *writer.call_lines]),
+        *writer.comment("Run the call in two child processes. Do both await a response on the same connection?"),
+        *writer.calls.expect("False"),
+        *writer.calls.show(ACTUAL, invocation, "True"),
+    ]
 
 
-# Tasks that share a handle. See ``fencepost.program.tasks`` for the numbering of moments.
+# Tasks that share a handle
 
 
-@dataclass(frozen=True)
-class TaskOvertaken:
-    """The rivals run in a second task while the call is suspended."""
-
-    moments: tuple[int, ...]
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        return _in_task(writer, meanwhile, self.moments, f"Run task B {_at_moments(self.moments, 'task A')}.")
+@_render_built_in.register
+def _task_overtaken(fault: TaskOvertaken, writer: FaultWriter) -> list[str]:
+    return _in_task(writer, meanwhile, fault.moments, f"Run task B {_at_moments(fault.moments, 'task A')}.")
 
 
-@dataclass(frozen=True)
-class TaskCancelled:
-    """The task of the call is cancelled at each of the moments. Any rivals run just before the first cancellation."""
-
-    moments: tuple[int, ...]
-    anyio_scope: bool = False
-    """Whether the cancellation goes through an ``anyio.CancelScope`` rather than ``Task.cancel``."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        options = [ANYIO_SCOPE_OPTION] if self.anyio_scope else []
-        if writer.rival_lines:
-            comment = f"Run task B and then cancel task A, {_at_moments(self.moments, 'A')}."
-        else:
-            comment = f"Cancel the task {_at_moments(self.moments, 'the call')}."
-        return _in_task(writer, cancelled, self.moments, comment, options)
+@_render_built_in.register
+def _task_cancelled(fault: TaskCancelled, writer: FaultWriter) -> list[str]:
+    options = [ANYIO_SCOPE_OPTION] if fault.anyio_scope else []
+    if writer.rival_lines:
+        comment = f"Run task B and then cancel task A, {_at_moments(fault.moments, 'A')}."
+    else:
+        comment = f"Cancel the task {_at_moments(fault.moments, 'the call')}."
+    return _in_task(writer, cancelled, fault.moments, comment, options)
 
 
-@dataclass(frozen=True)
-class TaskCancelledBeforeResult:
-    """The task of the call is cancelled while the response that it is waiting for is held back."""
-
-    moments: tuple[int, ...]
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        comment = f"Delay the server's response, and cancel the task {_at_moments(self.moments, 'the call')}."
-        return _in_task(writer, cancelled_unanswered, self.moments, comment)
+@_render_built_in.register
+def _task_cancelled_before_result(fault: TaskCancelledBeforeResult, writer: FaultWriter) -> list[str]:
+    comment = f"Delay the server's response, and cancel the task {_at_moments(fault.moments, 'the call')}."
+    return _in_task(writer, cancelled_unanswered, fault.moments, comment)
 
 
 def _at_moments(moments: Sequence[int], subject: str) -> str:

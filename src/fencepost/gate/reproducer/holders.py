@@ -5,14 +5,14 @@ from dataclasses import dataclass, field
 
 from fencepost.gate.reproducer.calls import CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool, in_own_loop_if_needed
-from fencepost.gate.reproducer.faults import Scheduled
+from fencepost.gate.reproducer.faults import render_fault
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
 from fencepost.gate.reproducer.lines import define_function, paragraphs
 from fencepost.gate.reproducer.names import letter_of
 from fencepost.gate.reproducer.steps import Step, sleep_s
 from fencepost.gate.reproducer.symptoms import Symptom, WrongCall, expected_of_last_step
-from fencepost.gate.reproducer.turns import Turn
+from fencepost.gate.violations.faults import KilledAt, Scheduled, Turn
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL
@@ -20,17 +20,6 @@ from fencepost.model.history import Operation
 from fencepost.program.turns import CALL, END, SIGKILL, TURN_TIMEOUT_S, begin_call, in_turns
 
 CALL_TIMEOUT_S = 30  # if no turn waits for a lock, the timeout only has to outlast a call on a busy machine
-
-
-@dataclass(frozen=True)
-class KilledAt:
-    """The process is killed at this point of its call, such as "statement 2"."""
-
-    point: str
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        """Return the call alone. It is a turn that kills its process."""
-        return writer.call_lines
 
 
 @dataclass
@@ -109,7 +98,7 @@ class HolderWriter:
             remarks=(),
             in_child_processes=False,
         )
-        self._add_call(process, [*expectation, *event.fault.render(writer)])
+        self._add_call(process, [*expectation, *render_fault(event.fault, writer)])
         self.tools += writer.tools
         if isinstance(event.fault, KilledAt):
             self._pause_in_call(process, event.fault.point, f"a part of {event.operation.call}")

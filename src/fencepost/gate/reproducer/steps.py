@@ -7,7 +7,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.expectation import ACTUAL, Ending
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool
-from fencepost.gate.reproducer.faults import IN_CHILD_PROCESSES, BriefWriteLock, TaskCancelled
+from fencepost.gate.reproducer.faults import IN_CHILD_PROCESSES, render_fault
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.inliner import Expression, synchronous_call
 from fencepost.gate.reproducer.lines import awaits, finally_running
@@ -19,6 +19,7 @@ from fencepost.gate.reproducer.symptoms import (
     expected_of_last_step,
 )
 from fencepost.gate.target.async_libraries import uses_anyio
+from fencepost.gate.violations.faults import BriefWriteLock, TaskCancelled
 from fencepost.gate.violations.problems import WrongEffects
 from fencepost.gate.violations.timeline import (
     CancelledCall,
@@ -187,7 +188,7 @@ class StepWriter:
             in_child_processes=in_children,
             shows_failed_open=isinstance(event.fault, BriefWriteLock),
         )
-        lines = event.fault.render(writer)
+        lines = render_fault(event.fault, writer)
         self.tools += writer.tools
         self.may_block |= writer.may_block
         self.depends_on_timing |= writer.depends_on_timing

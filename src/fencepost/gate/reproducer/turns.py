@@ -2,28 +2,13 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import groupby
 
+from fencepost.gate.violations.faults import Turn
 from fencepost.program.turns import END
 from fencepost.schedules.executions import Action, Execution, Wait
 from fencepost.storage.guard.addresses import ServerKind
-
-
-@dataclass(frozen=True)
-class Turn:
-    """An actor runs up to a point, or until it has to wait for a lock."""
-
-    actor: int
-    point: str
-    request: str = ""
-    """What the actor is about to do at that point."""
-    waits: bool = False
-
-    @property
-    def point_name(self) -> str:
-        """The point without its number."""
-        return self.point.rpartition(" ")[0]
 
 
 def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Turn, ...]:

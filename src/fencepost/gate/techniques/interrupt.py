@@ -21,11 +21,11 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial, recovery_variants
-from fencepost.gate.reproducer.faults import Interrupted
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.frameworks import Framework, managing_framework
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
+from fencepost.gate.violations.faults import Interrupted
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Raised

@@ -31,12 +31,12 @@ from fencepost.gate.building_blocks.forked_calls import portable_tickets, record
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import Killed
 from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.kill_at_effects import killed_at_effects
+from fencepost.gate.violations.faults import Killed
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent
 from fencepost.model.base import Call

@@ -10,7 +10,7 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.building_blocks.atomicity import start_trial
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import KilledAtEffect
+from fencepost.gate.violations.faults import KilledAtEffect
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario

@@ -18,11 +18,10 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import RequestLost, ResponseLost
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
-from fencepost.gate.violations.timeline import Fault
+from fencepost.gate.violations.faults import Fault, RequestLost, ResponseLost
 from fencepost.model.explore import Scenario
 from fencepost.storage.base import ConnectionFaultKind, ServerStorage
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint

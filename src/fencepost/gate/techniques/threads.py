@@ -19,11 +19,11 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import ThreadPreempted, ThreadsRacing
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
-from fencepost.gate.violations.timeline import Fault, FaultEvent
+from fencepost.gate.violations.faults import Fault, ThreadPreempted, ThreadsRacing
+from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation

@@ -7,29 +7,16 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum
-from typing import Any, Protocol, Self
+from typing import Any, Self
 
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.violations.faults import Fault
 from fencepost.model.base import Call, Raised, Ticket
 from fencepost.model.history import Operation
 from fencepost.program.power_loss import SavedFile
 
 ERROR_PREFIX = "raises"
 """The word that ``format_result`` puts in front of an error."""
-
-
-class Fault(Protocol):
-    """Something that a technique did to a call, described precisely enough to do it again.
-
-    An implementation is a frozen dataclass at module level, so that it can be pickled. The built-in ones are in
-    ``fencepost.gate.reproducer.faults``.
-    """
-
-    def render(self, writer: Any, /) -> list[str]:
-        """Return the lines of a reproducer that make the call with this fault.
-
-        ``writer`` is a ``FaultWriter`` from ``fencepost.gate.reproducer``, which this layer cannot import.
-        """
 
 
 @dataclass(frozen=True)

@@ -20,12 +20,12 @@ from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.tasks import statements_stay_traced
 from fencepost.gate.engine.trial import Trial, dry_run, recovery_variants
-from fencepost.gate.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import ScenarioTechnique
 from fencepost.gate.techniques.blocked.timeouts import TIMEOUTS, check_timeouts, may_ignore_timeouts
-from fencepost.gate.violations.timeline import Fault, FaultEvent, Remark
+from fencepost.gate.violations.faults import Fault, ReadLockHeld, WriteLockHeld
+from fencepost.gate.violations.timeline import FaultEvent, Remark
 from fencepost.model.explore import Scenario
 from fencepost.storage.base import LockUnavailable, NothingToLock
 from fencepost.storage.guard.addresses import ServerKind

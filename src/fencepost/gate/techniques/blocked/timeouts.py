@@ -12,9 +12,9 @@ from fencepost.base.declarations import busy_results
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import BriefWriteLock
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
+from fencepost.gate.violations.faults import BriefWriteLock
 from fencepost.gate.violations.problems import TimeoutIgnored
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Clause, Force

@@ -13,11 +13,11 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.final_wait import ends_with_wait
 from fencepost.gate.engine.tasks import TaskPlan
 from fencepost.gate.engine.trial import BOTH_CLIENTS, NO_CLIENTS, Trial
-from fencepost.gate.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.async_libraries import uses_anyio
+from fencepost.gate.violations.faults import Fault, TaskCancelled, TaskCancelledBeforeResult
 from fencepost.gate.violations.problems import ResourceLeaked
-from fencepost.gate.violations.timeline import Fault, FaultEvent, Leak
+from fencepost.gate.violations.timeline import FaultEvent, Leak
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario

@@ -16,10 +16,10 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import ENDINGS, ForkEndsDuringCall
 from fencepost.gate.target.functions import CloseStyle
 from fencepost.gate.techniques.forks.exit_handlers import ExitHandlers
 from fencepost.gate.techniques.forks.waits import HANG_AFTER_S, Child
+from fencepost.gate.violations.faults import ENDINGS, ForkEndsDuringCall
 from fencepost.gate.violations.problems import CallHangs, ForkBlocked
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation

@@ -21,7 +21,13 @@ from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import (
+from fencepost.gate.stats import Stat
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.gate.techniques.forks.exit_handlers import ExitHandlers, keep_temporary_directories
+from fencepost.gate.techniques.forks.exits import end_forks_during_call, give_up_handle
+from fencepost.gate.techniques.forks.waits import Child
+from fencepost.gate.violations.faults import (
     ENDINGS,
     CalledInFork,
     CalledInTwoForks,
@@ -29,12 +35,6 @@ from fencepost.gate.reproducer.faults import (
     ForkEnds,
     RacingWithFork,
 )
-from fencepost.gate.stats import Stat
-from fencepost.gate.target.target import Target
-from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.forks.exit_handlers import ExitHandlers, keep_temporary_directories
-from fencepost.gate.techniques.forks.exits import end_forks_during_call, give_up_handle
-from fencepost.gate.techniques.forks.waits import Child
 from fencepost.gate.violations.problems import ForkBlocked, Problem, ProcessExited, SharedConnection
 from fencepost.gate.violations.timeline import FaultEvent, Remark
 from fencepost.model.base import LOCKED, Call

@@ -12,8 +12,8 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.tasks import TaskPlan
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import TaskOvertaken
 from fencepost.gate.techniques.interleave.trials import count_schedule
+from fencepost.gate.violations.faults import TaskOvertaken
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import LOCKED, Call
 from fencepost.model.explore import Scenario

@@ -8,12 +8,12 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.process_host import ActorExited
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.reproducer.faults import Scheduled
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.stats import Stat
 from fencepost.gate.techniques.interleave.actors import ActorLog, Actors
 from fencepost.gate.techniques.interleave.pauses import Pause, is_due_to_an_expiry, is_same_failure
 from fencepost.gate.techniques.interleave.races import Race
+from fencepost.gate.violations.faults import Scheduled
 from fencepost.gate.violations.problems import Deadlock, ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
