@@ -5,7 +5,7 @@ import json
 import pytest
 
 from fencepost.gate.explored import ExploredRace, by_workload
-from fencepost.gate.report.explored import describe_explored
+from fencepost.gate.report.table import describe_explored
 from fencepost.gate.results import Result, Status
 
 pytestmark = pytest.mark.unit

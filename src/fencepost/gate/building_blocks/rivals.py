@@ -1,7 +1,8 @@
 """Rivals: the calls that another client makes in the middle of a call."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import pairwise
 from random import Random
 from typing import TypeVar
 
@@ -89,3 +90,9 @@ def _shrink_rivals(trial: Callable[[Sequence[Call]], object], rivals: Sequence[C
                 return smaller
         return violation
     return None
+
+
+def have_overlapped(operations: Iterable[Operation]) -> bool:
+    """Return whether one of these calls is known to have started before an earlier one ended."""
+    traces = sorted((each.trace for each in operations if each.trace), key=lambda trace: trace.started_ns)
+    return any(first.ended_ns is not None and second.started_ns < first.ended_ns for first, second in pairwise(traces))

@@ -3,25 +3,28 @@
 The *moments* of a coroutine are the start and the end of each of its waits, numbered from 1.
 """
 
+import asyncio
 import mmap
 import sys
-from collections.abc import Callable, Coroutine, Sequence
+import types
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
 from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.findings.traces import CallTrace, Milestone
+from fencepost.findings.kinds import Trigger
+from fencepost.findings.traces import CallTrace, InjectedFault, Milestone
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.calling import error_result, model_result, start_call
 from fencepost.gate.engine.clients import Clients
-from fencepost.gate.engine.task_tracing import traced
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.faults import Fault
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent, PendingCancellation, TimelineStep
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.program.call_sites import awaiting_stack
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.storage.interception.failpoints import begin_call, is_listening, on_failpoint, report_blocked
 from fencepost.storage.interception.tracing import NO_THREAD, Recording, record_error
@@ -29,6 +32,8 @@ from fencepost.storage.time.polling import await_polling
 
 TaskTool = Callable[..., Coroutine[Any, Any, int]]
 """``program.tasks.meanwhile``, or a function with the same parameters. Reproducers call the very same functions."""
+
+CANCELLATION = InjectedFault(Trigger.CANCELLATION, "task cancelled")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -165,3 +170,28 @@ class TaskRunner:
 
 def _not_started(call: Call) -> Operation:
     return Operation(call, INDETERMINATE, trace=CallTrace())
+
+
+@types.coroutine
+def traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled: bool) -> Generator[Any, Any, object]:
+    """Await a coroutine. Unpause its recording whenever it resumes and, with ``is_cancelled``, note each cancellation.
+
+    An ``except`` clause could not do that: the coroutine may clean up first, or swallow the cancellation.
+    """
+    recording.coroutine = coroutine
+    steps = coroutine.__await__()
+    error: BaseException | None = None
+    while True:
+        recording.paused_in = None
+        if is_cancelled and isinstance(error, asyncio.CancelledError):
+            recording.add(CANCELLATION, awaiting_stack(coroutine))
+        try:
+            future = steps.send(None) if error is None else steps.throw(error)
+        except StopIteration as stop:
+            return stop.value
+        finally:
+            error = None  # its traceback refers to this frame, and that cycle would keep the call's connections open
+        try:
+            yield future
+        except BaseException as thrown:  # noqa: BLE001 - whatever the loop throws in is meant for the coroutine
+            error = thrown

@@ -11,7 +11,7 @@ A killed call may or may not have taken effect. At a fault hook, the model says 
 
 import itertools
 import signal
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 from typing import NoReturn
@@ -35,16 +35,15 @@ from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
-from fencepost.gate.techniques.kill_at_effects import killed_at_effects
-from fencepost.gate.violations.faults import Killed
+from fencepost.gate.violations.faults import Killed, KilledAtEffect
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.queries import steps
-from fencepost.storage.interception.failpoints import Failpoint, at_failpoint
-from fencepost.storage.interception.tracing import append_fault
+from fencepost.storage.interception.failpoints import Failpoint, at_failpoint, on_effect
+from fencepost.storage.interception.tracing import append_fault, record_fault
 
 MAX_SCENARIOS = 8
 
@@ -171,6 +170,42 @@ def _record_outcome(
 def _require_effect(trial: Trial, scenario: Scenario) -> None:
     """Allow only the states in which the call took effect."""
     trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
+
+
+def killed_at_effects(context: CheckContext, scenario: Scenario) -> Iterator[Trial]:
+    """Yield a trial for each such point of the scenario's call, in which its process has just been killed there."""
+    if context.target.effects is None:
+        return
+    for point in itertools.count():
+        trial = start_trial(context, scenario)
+        trace = _kill_at_effect(trial, scenario.call, point)
+        if trace is None:
+            return
+        fault = KilledAtEffect(number=point // 2 + 1, is_after=point % 2 == 1)
+        trial.check(FaultEvent(fault, Operation(scenario.call, INDETERMINATE, trace=trace)))
+        yield trial
+
+
+def _kill_at_effect(trial: Trial, call: Call, point: int) -> CallTrace | None:
+    """Make the call in a process that dies at this point. Return its trace, or None if it does not get there."""
+
+    def make_call(pipe: Connection) -> None:
+        trace = CallTrace()
+        points = itertools.count()
+
+        def die_at_point(text: str) -> None:
+            if next(points) == point:
+                record_fault(Trigger.KILL, f"killed by SIGKILL {text}")
+                pipe.send(trace)
+                signal.raise_signal(signal.SIGKILL)
+
+        with on_effect(die_at_point):
+            trial.call(call, trace=trace)
+
+    with trial.session.fork(make_call) as fork:
+        trace: CallTrace | None = fork.receive()
+    trial.session.storage.wait_until_idle(trial.session.directory)
+    return trace
 
 
 def _note_missing_failpoints(context: CheckContext) -> None:

@@ -12,8 +12,7 @@ from functools import partial
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.building_blocks.moments import Moment, moments_of
-from fencepost.gate.building_blocks.overlap import have_overlapped
-from fencepost.gate.building_blocks.rivals import draw_rivals, run_and_shrink
+from fencepost.gate.building_blocks.rivals import draw_rivals, have_overlapped, run_and_shrink
 from fencepost.gate.engine.clients import FIRST_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts

@@ -20,8 +20,10 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from fencepost.base.host.processes import process_tree
-from fencepost.gate.workers.blocked import is_running, untimed_sleep
+from fencepost.base.host.threads import ThreadStatus, current_syscall
 from fencepost.program.worker_protocol import map_shared_file
+from fencepost.schedules.hosts import Sleep
+from fencepost.schedules.sleeping import lock_sleep
 
 ResultT = TypeVar("ResultT")
 
@@ -37,6 +39,8 @@ THREAD_ID_LIMIT = 2**22  # PID_MAX_LIMIT of Linux; the file is sparse, so unused
 BUSY = 0
 """Stands in for the end of a wait if the thread may be working. This time is in the past, so it forbids any jump."""
 GREENLET_LIBRARIES = ("gevent", "eventlet")
+
+_UNTIMED_WAITS = ("wait4", "waitid", "rt_sigsuspend", "pause")
 
 
 class Source(NamedTuple):
@@ -291,6 +295,32 @@ def _threads_of(pids: Iterable[int]) -> list[tuple[int, int]]:
         for pid in process_tree(root):
             threads.extend((pid, int(name)) for name in os.listdir(f"/proc/{pid}/task"))
     return threads
+
+
+def untimed_sleep(pid: int, thread_id: int) -> int | None:
+    """Return None unless the thread sleeps until a child exits, a lock is released, or a pipe has data.
+
+    Otherwise return its number of context switches: if two calls agree, the thread has not run between them.
+    Raise ``OSError`` if it has exited.
+    """
+    status = ThreadStatus(pid, thread_id)
+    if not status.is_asleep:
+        return None
+    if thread_id == pid and status.may_catch(signal.SIGALRM):  # an alarm may be its timeout, as in RQ
+        return None
+    call = current_syscall(pid, thread_id)
+    if call is None:
+        return None
+    if call.name == "read":
+        is_untimed = os.readlink(f"/proc/{pid}/fd/{call.arguments[0]}").startswith("pipe:")
+    else:
+        is_untimed = call.name in _UNTIMED_WAITS or lock_sleep(pid, thread_id) is Sleep.FOREVER
+    return status.context_switches if is_untimed else None
+
+
+def is_running(thread_id: int) -> bool:
+    """Return whether a thread or process works, or waits for a CPU or a disk. Raise ``OSError`` if it is gone."""
+    return ThreadStatus(thread_id, thread_id).is_busy
 
 
 def _has_greenlets() -> bool:

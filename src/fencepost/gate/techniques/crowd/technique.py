@@ -5,25 +5,33 @@ linearizable. A *history* is a sequence of rounds that starts with a new storage
 ends, so a long history is no harder to check than a short one.
 """
 
+import asyncio
 import contextlib
 import math
+import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import partial
+from multiprocessing.connection import Connection
 
-from fencepost.gate.building_blocks.forked_calls import receive_operation
-from fencepost.gate.building_blocks.overlap import have_overlapped
+from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.forked_calls import die_at, receive_operation, send_outcome
+from fencepost.gate.building_blocks.rivals import have_overlapped
+from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.fork import Fork
+from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
-from fencepost.gate.techniques.crowd.process import LOCK_TIMEOUT_MS, CloseHandle, MakeCall, serve
 from fencepost.gate.techniques.crowd.rounds import RoundDrawer
 from fencepost.gate.violations.timeline import CancelledCall
+from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
-from fencepost.model.history import Operation
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.storage.interception.failpoints import Failpoint, at_failpoint
 
 PARTS = ("1", "2", "3", "4")  # they differ only in their random choices
 HISTORIES = 12
@@ -42,6 +50,9 @@ NO_OVERLAP = "no two calls ever ran at the same time"
 
 CALLS = Stat("calls at the same time", plural="concurrent calls", singular="concurrent call")
 KILLS = Stat("killed meanwhile", plural="kills")
+
+PAUSE_S = 0.001  # long enough for another process to get in between
+LOCK_TIMEOUT_MS = 50  # the process that holds a lock keeps running, so it is worth waiting for the lock
 
 
 class Crowd(ScenarioTechnique):
@@ -70,6 +81,70 @@ class Crowd(ScenarioTechnique):
         cancelled = scenario.call if isinstance(scenario.call, CancelledCall) else None
         with contextlib.closing(_Processes(context, cancelled)) as processes:
             processes.run_history(rounds=math.ceil(MAX_ROUNDS * min(1, context.effort)))
+
+
+@dataclass(frozen=True, kw_only=True)
+class MakeCall:
+    """Tells a process to make a call."""
+
+    call: Call
+    tickets: Tickets
+    time: float
+    """The time on the target's clock when the round started. That clock keeps running during the round."""
+    started_ns: int
+    """The real time when the round started."""
+    storage_lag_s: float
+    """How far the storage's clock is behind the target's clock."""
+    failpoint: int
+    """The number of the failpoint at which the process pauses, or is killed if ``is_killed``."""
+    is_killed: bool
+
+
+@dataclass(frozen=True)
+class CloseHandle:
+    """Tells a process that the history is over. It responds with the same message."""
+
+
+def serve(session: Session, pipe: Connection) -> None:
+    """Carry out orders until this process is killed, or has a result that it cannot send."""
+    session.activity.detach()
+    target = session.target
+    with target.instruments.watching(lock_timeout_ms=LOCK_TIMEOUT_MS, sql_follows_clock=target.depends_on_time):
+        while True:
+            order: MakeCall | CloseHandle = pipe.recv()
+            if isinstance(order, CloseHandle):
+                session.clients.close()
+                pipe.send(order)
+                continue
+            operation = _make_call(session, order, pipe)
+            if not send_outcome(session, pipe, operation):
+                return
+            if operation.result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
+                session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
+
+
+def _make_call(session: Session, order: MakeCall, pipe: Connection) -> Operation:
+    session.call_log.tickets = order.tickets
+    session.clock.storage_lag_s = order.storage_lag_s
+    session.clock.move_to(order.time)
+    session.clock.run_since(order.started_ns)
+
+    call = order.call
+    if isinstance(call, CancelledCall):  # the cancellation must not hit ``open``, so open the handle first
+        try:
+            session.clients.open()
+        except Violation:  # another process holds a lock, so make the call without the cancellation
+            call = call.plain
+
+    trace = CallTrace()
+
+    def pause_or_die(failpoint: Failpoint) -> None:
+        if order.is_killed:
+            die_at(failpoint, pipe, trace)
+        time.sleep(PAUSE_S)
+
+    with at_failpoint(order.failpoint, pause_or_die):
+        return session.invoker.call(call, trace=trace)
 
 
 class _Processes:
