@@ -1,16 +1,15 @@
 """Explores the schedules of a set of actors within a budget, and says how far it got."""
 
 import contextlib
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
 from fencepost.schedules.bounding import PreemptionBounding
 from fencepost.schedules.dpor import Dpor
-from fencepost.schedules.executions import Action, Execution, Gap, HiddenWait, Request
+from fencepost.schedules.executions import Action, Execution, Gap, HiddenWait, Request, Step
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
-from fencepost.schedules.symmetry import without_mirror_images
 
 SHRINK_BUDGET = 300
 """The failure is known by then, so a simpler schedule is not worth more executions than this."""
@@ -97,6 +96,27 @@ def learning(run: Run, independence: Independence) -> Run:
         return execution
 
     return run_and_learn
+
+
+def without_mirror_images(run: Run, alone: Execution) -> Run:
+    """Return a ``Run`` in which A always writes first. ``alone`` is an execution of one of the actors by itself."""
+    writes = [any(access.writes for access in step.footprint) for step in alone.steps]
+    if not any(writes):
+        return run
+    reads = writes.index(True)
+
+    def allowed(steps: Sequence[Step], enabled: tuple[int, ...]) -> tuple[int, ...]:
+        taken_by_a = sum(step.actor == 0 for step in steps)
+        b_would_write_first = taken_by_a <= reads and len(steps) - taken_by_a == reads
+        return (0,) if b_would_write_first and 0 in enabled else enabled
+
+    def run_with_a_first(choose: Chooser) -> Execution:
+        execution = run(lambda steps, enabled: choose(steps, allowed(steps, enabled)))
+        for index, step in enumerate(execution.steps[: 2 * reads + 1]):
+            step.enabled = allowed(execution.steps[:index], step.enabled)
+        return execution
+
+    return run_with_a_first
 
 
 def simplest(

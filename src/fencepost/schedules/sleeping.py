@@ -5,21 +5,27 @@ its frame, and nothing is known of other processes. An actor whose wait is not r
 """
 
 import ctypes
+import dis
+import functools
 import os
 import threading
 from collections.abc import Callable
+from types import CodeType
 
 from fencepost.base.host.threads import Syscall, ThreadStatus, current_syscall, thread_ids
+from fencepost.program.call_sites import current_frames
 from fencepost.program.host import IS_LINUX
 from fencepost.program.host_threads import darwin_thread, darwin_threads
 from fencepost.schedules.hosts import Sleep
-from fencepost.schedules.lock_frames import lock_call_of
 
 _FILE_LOCKS = ("fcntl", "flock")
 _FUTEX_COMMAND_MASK = 0x7F
 _FUTEX_PRIVATE_FLAG = 0x80
 _FUTEX_WAIT_BITSET = 9  # what semaphores use, and so all of Python's locks
 _RUNTIME_SIZE = 1 << 17  # the GIL lies within this many bytes from the start of the interpreter's state
+
+_LOOKUPS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SPECIAL")
+_LOCK_METHODS = ("acquire", "__enter__")
 
 
 def lock_sleep(pid: int, thread: int) -> Sleep | None:
@@ -119,3 +125,36 @@ def _threads(pid: int, ignoring: int | None) -> set[int]:
         return {thread for thread in thread_ids(pid) if thread != ignoring}
     except OSError:
         return set()
+
+
+def lock_call_of(native_id: int) -> Sleep | None:
+    """Return how a thread of this process would sleep in the function that it is calling, if that takes a lock."""
+    for thread in threading.enumerate():
+        if thread.native_id == native_id and (frame := current_frames().get(thread.ident or 0)):
+            return lock_call_at(frame.f_code, frame.f_lasti)
+    return None
+
+
+@functools.lru_cache
+def lock_call_at(code: CodeType, offset: int) -> Sleep | None:
+    """Do the same for one instruction."""
+    instructions = [instruction for instruction in dis.get_instructions(code) if instruction.offset <= offset]
+    if not instructions:
+        return None
+    *earlier, current = instructions
+    if current.opname == "BEFORE_WITH":  # since Python 3.14, this is an ordinary call
+        return Sleep.FOREVER
+    # A call begins at the same place in the source as the lookup of its method.
+    lookups = [each for each in earlier if each.opname in _LOOKUPS and _start_of(each) == _start_of(current)]
+    if "CALL" not in current.opname or not lookups or _name_of(lookups[-1]) not in _LOCK_METHODS:
+        return None
+    has_arguments = current.arg or current.opname == "CALL_FUNCTION_EX"
+    return Sleep.WITH_TIMEOUT if has_arguments else Sleep.FOREVER  # any argument may be a timeout
+
+
+def _name_of(lookup: dis.Instruction) -> object:
+    return lookup.argrepr if lookup.opname == "LOAD_SPECIAL" else lookup.argval
+
+
+def _start_of(instruction: dis.Instruction) -> object:
+    return instruction.positions and (instruction.positions.lineno, instruction.positions.col_offset)

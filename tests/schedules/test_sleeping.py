@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from fencepost.schedules.hosts import Sleep
-from fencepost.schedules.lock_frames import lock_call_at
+from fencepost.schedules.sleeping import lock_call_at
 
 pytestmark = pytest.mark.unit
 
