@@ -7,13 +7,13 @@ import os
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.program.file_calls import LOCK_IS_HELD, FileCall, FileVerb
 from fencepost.program.file_patch import ignoring_files, intercept_files
+from fencepost.program.host_files import open_descriptors, path_of_descriptor
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.executions import Response
-from fencepost.storage.files.descriptors import DescriptorSet
 from fencepost.storage.files.footprints import FilePart, FileState, anywhere, footprint_of_failure, footprint_of_success
 from fencepost.storage.files.trace import display_name
 from fencepost.storage.interception.tracing import paused
@@ -132,3 +132,61 @@ def _descriptor(call: FileCall) -> int:
 def _describe(call: FileCall) -> str:
     names = [display_name(os.path.basename(argument.path())) for argument in call.files]
     return f"{call.verb.value} {' to '.join(names)}"
+
+
+class Inode(NamedTuple):
+    device: int
+    number: int
+
+
+def inode_of(descriptor: int) -> Inode | None:
+    """Return None if the descriptor is not open."""
+    try:
+        status = os.fstat(descriptor)
+    except OSError:
+        return None
+    return Inode(status.st_dev, status.st_ino)
+
+
+class DescriptorSet:
+    """Descriptors of this process, each with the file that it had when it was added."""
+
+    def __init__(self) -> None:
+        self._inodes: dict[int, Inode] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._inodes)
+
+    def __contains__(self, descriptor: int) -> bool:
+        return descriptor in self._inodes
+
+    def add(self, descriptor: int) -> None:
+        if inode := inode_of(descriptor):
+            self._inodes[descriptor] = inode
+
+    def add_all_of_path(self, path: str) -> None:
+        """Add each descriptor for which the kernel has this name. That also works for a deleted file."""
+        for descriptor in open_descriptors():
+            if path_of_descriptor(descriptor) == path:
+                self.add(descriptor)
+
+    def discard(self, descriptor: int) -> None:
+        self._inodes.pop(descriptor, None)
+
+    def has_file_of(self, descriptor: int) -> bool:
+        """Return whether this descriptor or another one for the same file is in the set."""
+        return bool(self._inodes) and inode_of(descriptor) in self._inodes.values()
+
+    def forget_closed(self) -> bool:
+        """Remove the descriptors that have been closed, and return whether there were any.
+
+        The other descriptors of the same file take their place, because they may be duplicates.
+        """
+        closed = {descriptor: inode for descriptor, inode in self._inodes.items() if inode_of(descriptor) != inode}
+        for descriptor in closed:
+            del self._inodes[descriptor]
+        if closed:
+            for descriptor in open_descriptors():
+                if inode_of(descriptor) in closed.values():
+                    self.add(descriptor)
+        return bool(closed)

@@ -14,7 +14,6 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
-from fencepost.storage.postgres.extensions import install_emulations
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 from fencepost.storage.server_process import (
@@ -51,6 +50,9 @@ INITDB_OPTIONS = (
 # These override whatever libpq's environment variables say.
 CONNECTION_OPTIONS = {"hostaddr": LOOPBACK, "sslmode": "disable", "gssencmode": "disable"}
 PROGRAMS = ("initdb", "postgres")
+
+_SCRIPTS = Path(__file__).with_name("emulations")
+_VERSIONS = {"pgcrypto": "1.3", "uuid-ossp": "1.1"}
 
 
 class ServerNotInstalled(ConfigError):
@@ -141,3 +143,21 @@ def _unused_files(directory: str, names: list[str]) -> list[str]:
     if Path(directory).name == "bin":
         return [name for name in names if name not in PROGRAMS]
     return [name for name in names if name in ("include", "pgxs") or name.endswith(".a")]
+
+
+def install_emulations(directory: Path) -> str:
+    """Write the extensions below a directory of the cluster. Return the line for the server's configuration."""
+    target = directory / "extension"
+    target.mkdir()
+    target.chmod(0o755)  # the server's user must read it, whatever the umask is
+    for name, version in _VERSIONS.items():
+        script = (_SCRIPTS / "sha1.sql").read_text() + (_SCRIPTS / f"{name}.sql").read_text()
+        files = {
+            f"{name}.control": f"default_version = '{version}'\ntrusted = true\n",
+            f"{name}--{version}.sql": script.replace("@sha1@", f'"{name} sha1"'),  # both may be in one schema
+        }
+        for file, text in files.items():
+            (target / file).write_text(text)
+            (target / file).chmod(0o644)
+    path = str(directory).replace("'", "''")
+    return f"extension_control_path = '$system:{path}'\n"

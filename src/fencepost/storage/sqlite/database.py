@@ -1,8 +1,12 @@
 """An SQLite database under ``fencepost.race``: its seed, and how it is put back between two executions."""
 
 import contextlib
+import os
+import shlex
+import shutil
 import sqlite3
-from collections.abc import Collection, Iterator
+import tempfile
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -14,11 +18,12 @@ from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.catalog import Catalog
 from fencepost.storage.sql.quoting import identifier
 from fencepost.storage.sqlite.backend import AnalyzedFile, SqliteBackend
-from fencepost.storage.sqlite.backup import Backup
 from fencepost.storage.sqlite.catalog import read_catalog
 from fencepost.storage.sqlite.interceptor import connect_unwatched
 from fencepost.storage.sqlite.responses import is_busy_error
 from fencepost.storage.sqlite.unseen import UnseenConnections
+
+SUFFIX = ".fencepost-backup"
 
 
 class SqliteDatabase(Database):
@@ -125,6 +130,40 @@ class _Seed(Seed):
         except sqlite3.DatabaseError as error:
             advice = "; close the connection that holds the lock" if is_busy_error(error) else ""
             raise Inconclusive(f"cannot read or restore {self._path} after a schedule: {error}{advice}") from error
+
+
+class Backup:
+    def __init__(self, database: str) -> None:
+        self._database = database
+        self._path = Path(database + SUFFIX)
+
+    @property
+    def advice(self) -> str:
+        command = shlex.join(["sqlite3", self._database, f'.restore "{self._path}"'])
+        return f"the rows from before the race are in {self._path}; get them back with `{command}`"
+
+    def require_absent(self) -> None:
+        if os.path.lexists(self._path):
+            raise ConfigError(
+                f"another race on {self._database} is still running, or has ended without restoring it: {self.advice}"
+                " if you need them, and then delete the backup"
+            )
+
+    def create(self, fill: Callable[[sqlite3.Connection], None]) -> None:
+        """The backup gets its name only when it is complete, so that nobody restores half of one."""
+        try:
+            with tempfile.TemporaryDirectory(prefix=".fencepost-", dir=self._path.parent) as directory:
+                draft = Path(directory, "backup")
+                with contextlib.closing(connect_unwatched(draft)) as connection:
+                    fill(connection)
+                shutil.copymode(self._database, draft)
+                self.require_absent()
+                draft.rename(self._path)
+        except (OSError, sqlite3.DatabaseError) as error:
+            raise ConfigError(f"cannot write the backup {self._path}: {error}; race on a copy elsewhere") from None
+
+    def delete(self) -> None:
+        self._path.unlink(missing_ok=True)
 
 
 def _restore_for_good(seed: _Seed, backup: Backup) -> None:
