@@ -94,21 +94,21 @@ def race(
     """
     __tracebackhide__ = True
     if retry is not None:
-        validate_retry(actors, check, schedule)
+        _validate_retry(actors, check, schedule)
         actors = (*actors, retry)
-    validate_actors(actors)
+    _validate_actors(actors)
     if loop is not None:
-        validate_loop(loop)
+        _validate_loop(loop)
     if check is not None:
-        validate_check(check, len(actors))
+        _validate_check(check, len(actors))
         check = awaiting(check, loop)
     if reset is not None:
-        validate_reset(reset)
+        _validate_reset(reset)
         reset = awaiting(reset, loop)
-    validate_tolerate(tolerate)
-    validate_count("budget", budget, minimum=1)
+    _validate_tolerate(tolerate)
+    _validate_count("budget", budget, minimum=1)
     if max_preemptions is not None:
-        validate_count("max_preemptions", max_preemptions, minimum=0)
+        _validate_count("max_preemptions", max_preemptions, minimum=0)
     pinned = None if schedule is None else parse_schedule(schedule, len(actors))
     options = Options(
         check=check,
@@ -164,7 +164,7 @@ def _database() -> contextlib.AbstractContextManager[Database]:
     )
 
 
-def validate_actors(actors: Sequence[object]) -> None:
+def _validate_actors(actors: Sequence[object]) -> None:
     for actor in actors:
         if inspect.iscoroutine(actor):
             actor.close()  # or Python would add a warning that it was never awaited
@@ -178,22 +178,22 @@ def validate_actors(actors: Sequence[object]) -> None:
         _require_arguments(f"actor {name}", _function(f"actor {name}", actor), 0, "pass `lambda: f(...)`")
 
 
-def validate_retry(actors: Sequence[object], check: object, schedule: object) -> None:
+def _validate_retry(actors: Sequence[object], check: object, schedule: object) -> None:
     if len(actors) != 1 or check is None or schedule is not None:
         raise TypeError("retry goes with one actor and a check, and no schedule: write race(f, retry=g, check=...)")
 
 
-def validate_check(check: object, actor_count: int) -> None:
+def _validate_check(check: object, actor_count: int) -> None:
     function = _function("check", check)
     count = actor_count if takes_arguments(function) else 0
     _require_arguments("check", function, count, f"it must take nothing, or the results of all {actor_count} actors")
 
 
-def validate_reset(reset: object) -> None:
+def _validate_reset(reset: object) -> None:
     _require_arguments("reset", _function("reset", reset), 0, "pass `lambda: f(...)`")
 
 
-def validate_tolerate(tolerate: object) -> None:
+def _validate_tolerate(tolerate: object) -> None:
     def is_reason(value: object) -> bool:
         return isinstance(value, Refusal) or (isinstance(value, type) and issubclass(value, Exception))
 
@@ -203,14 +203,14 @@ def validate_tolerate(tolerate: object) -> None:
         )
 
 
-def validate_count(name: str, value: object, minimum: int) -> None:
+def _validate_count(name: str, value: object, minimum: int) -> None:
     if not isinstance(value, int) or isinstance(value, bool):
         raise TypeError(f"{name} must be an integer, not {_shown(value)}")
     if value < minimum:
         raise ValueError(f"{name} must be at least {minimum}, not {value}")
 
 
-def validate_loop(loop: object) -> None:
+def _validate_loop(loop: object) -> None:
     usage = "write `await asyncio.to_thread(fencepost.race, ..., loop=asyncio.get_running_loop())`"
     if not isinstance(loop, asyncio.AbstractEventLoop):
         raise TypeError(f"loop must be an event loop, not {_shown(loop)}")

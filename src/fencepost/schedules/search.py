@@ -62,7 +62,7 @@ class Search:
 
     def _explore(self) -> Iterator[Execution]:
         run = learning(self.run, self.independence)
-        dpor = Dpor(without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
+        dpor = Dpor(_without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
         if (yield from self._take(dpor, self.reduction_budget or (self.budget + 1) // 2)):
             self.coverage.complete = True
             return
@@ -98,7 +98,7 @@ def learning(run: Run, independence: Independence) -> Run:
     return run_and_learn
 
 
-def without_mirror_images(run: Run, alone: Execution) -> Run:
+def _without_mirror_images(run: Run, alone: Execution) -> Run:
     """Return a ``Run`` in which A always writes first. ``alone`` is an execution of one of the actors by itself."""
     writes = [any(access.writes for access in step.footprint) for step in alone.steps]
     if not any(writes):

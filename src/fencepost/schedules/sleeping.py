@@ -32,7 +32,7 @@ def lock_sleep(pid: int, thread: int) -> Sleep | None:
     """Return how a thread sleeps in a lock, a condition, a queue, a future or a file lock. None if it does not."""
     if not IS_LINUX:
         state = darwin_thread(pid, thread) if pid == os.getpid() else None
-        return lock_call_of(thread) if state and state.is_asleep else None
+        return _lock_call_of(thread) if state and state.is_asleep else None
     call = _sleeping_syscall(pid, thread)
     if call is None:
         return None
@@ -127,7 +127,7 @@ def _threads(pid: int, ignoring: int | None) -> set[int]:
         return set()
 
 
-def lock_call_of(native_id: int) -> Sleep | None:
+def _lock_call_of(native_id: int) -> Sleep | None:
     """Return how a thread of this process would sleep in the function that it is calling, if that takes a lock."""
     for thread in threading.enumerate():
         if thread.native_id == native_id and (frame := current_frames().get(thread.ident or 0)):

@@ -157,7 +157,7 @@ class TaskRunner:
         recording.start()
         try:
             coroutine: Any = start_call(self._target, call, handle, tickets)
-            returned = await traced(coroutine, recording, is_cancelled=is_cancelled)
+            returned = await _traced(coroutine, recording, is_cancelled=is_cancelled)
         except Exception as error:  # noqa: BLE001 - any error is a result; a cancellation is not an ``Exception``
             record_error(error)
             result: object = error_result(self._target, error, unrelated=unrelated, uses_event_loop=True)
@@ -173,7 +173,7 @@ def _not_started(call: Call) -> Operation:
 
 
 @types.coroutine
-def traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled: bool) -> Generator[Any, Any, object]:
+def _traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled: bool) -> Generator[Any, Any, object]:
     """Await a coroutine. Unpause its recording whenever it resumes and, with ``is_cancelled``, note each cancellation.
 
     An ``except`` clause could not do that: the coroutine may clean up first, or swallow the cancellation.

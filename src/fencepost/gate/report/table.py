@@ -107,7 +107,7 @@ class Row:
         # Next to a failure or an error, the details of the coverage would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
             phrases += [stat.explanation for stat, count in self.stats.items() if count and stat.explanation]
-            phrases += summarize_explored(self.explored) if is_brief else describe_explored(self.explored)
+            phrases += _summarize_explored(self.explored) if is_brief else describe_explored(self.explored)
             phrases += self._describe_skips(is_whole_row=not phrases, is_brief=is_brief)
         if self.stopped_at_accepted:
             phrases.append(f"{counted(self.stopped_at_accepted, 'check')} stopped at an accepted finding")
@@ -175,7 +175,7 @@ def _describe_stats(stats: Stats) -> list[str]:
     return phrases
 
 
-def summarize_explored(races: Sequence[ExploredRace]) -> list[str]:
+def _summarize_explored(races: Sequence[ExploredRace]) -> list[str]:
     """Say only how many of the races were explored completely, and how many up to each bound."""
     groups = sorted((ExploredGroup([race]) for race in races), key=_rank)
     counts = Counter(map(_extent, groups))

@@ -86,7 +86,7 @@ class Kill(ScenarioTechnique):
 
 
 def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenario: Scenario) -> None:
-    for trial in killed_at_effects(context, scenario):
+    for trial in _killed_at_effects(context, scenario):
         checker.check(trial)
         context.count_fault(scenario.call, KILLS, during_call=False)  # only a failpoint shows that the storage is seen
 
@@ -95,7 +95,7 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
     passed: list[Failpoint] = []
     for number in context.points(itertools.count()):
         trial = start_trial(context, scenario)
-        pause = _kill_at(trial, scenario.call, failpoint_number=number)
+        pause = _kill_at_failpoint(trial, scenario.call, failpoint_number=number)
         failpoint = pause.failpoint
         is_hook = failpoint is not None and failpoint.text in hooks
         _record_outcome(trial, scenario, pause, passed, hooks)
@@ -108,7 +108,7 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
         passed.append(failpoint)
 
 
-def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
+def _kill_at_failpoint(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     """Make the call in a new process, and kill it at this failpoint, or after the call if it never gets there."""
 
     def make_call(pipe: Connection) -> None:
@@ -172,7 +172,7 @@ def _require_effect(trial: Trial, scenario: Scenario) -> None:
     trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
 
 
-def killed_at_effects(context: CheckContext, scenario: Scenario) -> Iterator[Trial]:
+def _killed_at_effects(context: CheckContext, scenario: Scenario) -> Iterator[Trial]:
     """Yield a trial for each such point of the scenario's call, in which its process has just been killed there."""
     if context.target.effects is None:
         return

@@ -127,7 +127,7 @@ class TimeWarp:
             threads = [thread for _, thread in _threads_of(worker_pids) if not self._shared.is_exempt[thread]]
             first_end_ns = min((self._shared.wait_ends_ns[thread] for thread in threads), default=BUSY)
             distance_ns = min(MAX_JUMP_NS, first_end_ns - self.monotonic_ns())
-            if distance_ns <= 0 or not all(self._has_server_reacted() and not is_running(pid) for pid in server_pids):
+            if distance_ns <= 0 or not all(self._has_server_reacted() and not _is_running(pid) for pid in server_pids):
                 return 0
         except OSError:  # a process has just exited, or its threads cannot be listed
             return 0
@@ -160,7 +160,7 @@ class TimeWarp:
                 distance_ns = min(distance_ns, MAX_JUMP_NS) if self._has_server_reacted() else 0
             helpers = [thread for _, thread in threads if shared.is_exempt[thread]]
             helpers += [pid for server in server_pids for pid in process_tree(server)]
-            if distance_ns <= 0 or any(is_running(helper) for helper in helpers):
+            if distance_ns <= 0 or any(_is_running(helper) for helper in helpers):
                 return 0
         except OSError:  # as in ``jump``
             return 0
@@ -231,7 +231,7 @@ class TimeWarp:
                 continue
             if shared.is_waiting[thread]:
                 sleeps[thread] = None
-            elif (sleep := untimed_sleep(pid, thread)) is not None:
+            elif (sleep := _untimed_sleep(pid, thread)) is not None:
                 sleeps[thread] = sleep
             else:
                 return None
@@ -297,7 +297,7 @@ def _threads_of(pids: Iterable[int]) -> list[tuple[int, int]]:
     return threads
 
 
-def untimed_sleep(pid: int, thread_id: int) -> int | None:
+def _untimed_sleep(pid: int, thread_id: int) -> int | None:
     """Return None unless the thread sleeps until a child exits, a lock is released, or a pipe has data.
 
     Otherwise return its number of context switches: if two calls agree, the thread has not run between them.
@@ -318,7 +318,7 @@ def untimed_sleep(pid: int, thread_id: int) -> int | None:
     return status.context_switches if is_untimed else None
 
 
-def is_running(thread_id: int) -> bool:
+def _is_running(thread_id: int) -> bool:
     """Return whether a thread or process works, or waits for a CPU or a disk. Raise ``OSError`` if it is gone."""
     return ThreadStatus(thread_id, thread_id).is_busy
 

@@ -37,8 +37,8 @@ class FileBackend(Backend):
 
     def __init__(self, directories: Sequence[str]) -> None:
         self._directories = sorted({os.path.realpath(directory) for directory in directories})
-        self._locked = DescriptorSet()  # closing one of these may release a lock
-        self._unseen = DescriptorSet()  # through these, the code under test may read and write at any time
+        self._locked = _DescriptorSet()  # closing one of these may release a lock
+        self._unseen = _DescriptorSet()  # through these, the code under test may read and write at any time
         self._being_opened: list[str] = []  # their descriptors belong in `_unseen` once they exist
 
     def execute(self, call: FileCall) -> Any:
@@ -134,25 +134,25 @@ def _describe(call: FileCall) -> str:
     return f"{call.verb.value} {' to '.join(names)}"
 
 
-class Inode(NamedTuple):
+class _Inode(NamedTuple):
     device: int
     number: int
 
 
-def inode_of(descriptor: int) -> Inode | None:
+def _inode_of(descriptor: int) -> _Inode | None:
     """Return None if the descriptor is not open."""
     try:
         status = os.fstat(descriptor)
     except OSError:
         return None
-    return Inode(status.st_dev, status.st_ino)
+    return _Inode(status.st_dev, status.st_ino)
 
 
-class DescriptorSet:
+class _DescriptorSet:
     """Descriptors of this process, each with the file that it had when it was added."""
 
     def __init__(self) -> None:
-        self._inodes: dict[int, Inode] = {}
+        self._inodes: dict[int, _Inode] = {}
 
     def __bool__(self) -> bool:
         return bool(self._inodes)
@@ -161,7 +161,7 @@ class DescriptorSet:
         return descriptor in self._inodes
 
     def add(self, descriptor: int) -> None:
-        if inode := inode_of(descriptor):
+        if inode := _inode_of(descriptor):
             self._inodes[descriptor] = inode
 
     def add_all_of_path(self, path: str) -> None:
@@ -175,18 +175,18 @@ class DescriptorSet:
 
     def has_file_of(self, descriptor: int) -> bool:
         """Return whether this descriptor or another one for the same file is in the set."""
-        return bool(self._inodes) and inode_of(descriptor) in self._inodes.values()
+        return bool(self._inodes) and _inode_of(descriptor) in self._inodes.values()
 
     def forget_closed(self) -> bool:
         """Remove the descriptors that have been closed, and return whether there were any.
 
         The other descriptors of the same file take their place, because they may be duplicates.
         """
-        closed = {descriptor: inode for descriptor, inode in self._inodes.items() if inode_of(descriptor) != inode}
+        closed = {descriptor: inode for descriptor, inode in self._inodes.items() if _inode_of(descriptor) != inode}
         for descriptor in closed:
             del self._inodes[descriptor]
         if closed:
             for descriptor in open_descriptors():
-                if inode_of(descriptor) in closed.values():
+                if _inode_of(descriptor) in closed.values():
                     self.add(descriptor)
         return bool(closed)

@@ -51,8 +51,8 @@ INITDB_OPTIONS = (
 CONNECTION_OPTIONS = {"hostaddr": LOOPBACK, "sslmode": "disable", "gssencmode": "disable"}
 PROGRAMS = ("initdb", "postgres")
 
-_SCRIPTS = Path(__file__).with_name("emulations")
-_VERSIONS = {"pgcrypto": "1.3", "uuid-ossp": "1.1"}
+EMULATION_SCRIPTS = Path(__file__).with_name("emulations")
+EMULATED_VERSIONS = {"pgcrypto": "1.3", "uuid-ossp": "1.1"}
 
 
 class ServerNotInstalled(ConfigError):
@@ -100,7 +100,7 @@ class Cluster:
         )
         if initdb.returncode != 0:
             raise ConfigError(f"cannot start a temporary PostgreSQL server: initdb failed: {initdb.stderr.strip()}")
-        settings = SETTINGS_FILE.read_text() + install_emulations(self._directory)
+        settings = SETTINGS_FILE.read_text() + _install_emulations(self._directory)
         (self._directory / "data" / "postgresql.auto.conf").write_text(settings)
 
     def _start(self, port: int) -> tuple[ServerProcess, int]:
@@ -145,13 +145,13 @@ def _unused_files(directory: str, names: list[str]) -> list[str]:
     return [name for name in names if name in ("include", "pgxs") or name.endswith(".a")]
 
 
-def install_emulations(directory: Path) -> str:
+def _install_emulations(directory: Path) -> str:
     """Write the extensions below a directory of the cluster. Return the line for the server's configuration."""
     target = directory / "extension"
     target.mkdir()
     target.chmod(0o755)  # the server's user must read it, whatever the umask is
-    for name, version in _VERSIONS.items():
-        script = (_SCRIPTS / "sha1.sql").read_text() + (_SCRIPTS / f"{name}.sql").read_text()
+    for name, version in EMULATED_VERSIONS.items():
+        script = (EMULATION_SCRIPTS / "sha1.sql").read_text() + (EMULATION_SCRIPTS / f"{name}.sql").read_text()
         files = {
             f"{name}.control": f"default_version = '{version}'\ntrusted = true\n",
             f"{name}--{version}.sql": script.replace("@sha1@", f'"{name} sha1"'),  # both may be in one schema

@@ -35,7 +35,7 @@ class ServerTime(Protocol):
 
 
 @dataclass
-class RedisSession:
+class _RedisSession:
     database: bytes
     is_listening: bool = False
     """Whether the server may send data unasked, such as messages. The client reads those without any packet."""
@@ -91,7 +91,7 @@ class RedisBackend(Backend):
         self._url = url
         self._server_time = server_time
         self.table = CommandTable(self._admin)
-        self._sessions: weakref.WeakKeyDictionary[socket.socket, RedisSession] = weakref.WeakKeyDictionary()
+        self._sessions: weakref.WeakKeyDictionary[socket.socket, _RedisSession] = weakref.WeakKeyDictionary()
         self._admin_by_process: dict[int, AdminConnection] = {}
         self._was_listening = False
 
@@ -101,7 +101,7 @@ class RedisBackend(Backend):
 
     def send(self, connection: socket.socket, packet: bytes, announce: Callable[[], None]) -> bool:
         """Execute the packet, and return True, if it is an actor's."""
-        session = self._sessions.setdefault(connection, RedisSession(self._url.database.encode()))
+        session = self._sessions.setdefault(connection, _RedisSession(self._url.database.encode()))
         commands, _ = split_commands(packet)
         actor = current_actor()
         if actor is None:
@@ -154,7 +154,7 @@ class RedisBackend(Backend):
             batch.append(command)
         self._execute(actor, connection, batch)
 
-    def _wait(self, actor: Actor, session: RedisSession, blocking: BlockingCommand) -> RedisCommand:
+    def _wait(self, actor: Actor, session: _RedisSession, blocking: BlockingCommand) -> RedisCommand:
         """Wait as the server would, and return the command to send then."""
         admin = self._admin()
         while True:

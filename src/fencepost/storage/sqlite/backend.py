@@ -48,7 +48,7 @@ class SqliteBackend(Backend, CallHandler):
     def __init__(self) -> None:
         self.analyzed: AnalyzedFile | None = None
         """The database whose statements conflict by rows. In any other, a commit conflicts with every read."""
-        self.leftovers = Leftovers()
+        self.leftovers = _Leftovers()
         self._unpublished: set[ConnectionState] = set()
         self._responder: Responder | None = None  # for the latest step
         # The garbage collector would end these transactions at a time that no schedule repeats.
@@ -267,7 +267,7 @@ def _session_of(connection: RoutedConnection, actor: Actor) -> ConnectionState:
     return session
 
 
-class Leftovers:
+class _Leftovers:
     """The connections and cursors that actors have used. They are kept by id, as a subclass may be unhashable."""
 
     def __init__(self) -> None:

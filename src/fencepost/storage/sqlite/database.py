@@ -23,7 +23,7 @@ from fencepost.storage.sqlite.interceptor import connect_unwatched
 from fencepost.storage.sqlite.responses import is_busy_error
 from fencepost.storage.sqlite.unseen import UnseenConnections
 
-SUFFIX = ".fencepost-backup"
+BACKUP_SUFFIX = ".fencepost-backup"
 
 
 class SqliteDatabase(Database):
@@ -33,7 +33,7 @@ class SqliteDatabase(Database):
 
     @contextlib.contextmanager
     def seed(self) -> Iterator[Seed]:
-        backup = Backup(self._path)
+        backup = _Backup(self._path)
         backup.require_absent()
         unseen = UnseenConnections(self._path)
         unseen.require_none_open()
@@ -132,10 +132,10 @@ class _Seed(Seed):
             raise Inconclusive(f"cannot read or restore {self._path} after a schedule: {error}{advice}") from error
 
 
-class Backup:
+class _Backup:
     def __init__(self, database: str) -> None:
         self._database = database
-        self._path = Path(database + SUFFIX)
+        self._path = Path(database + BACKUP_SUFFIX)
 
     @property
     def advice(self) -> str:
@@ -166,7 +166,7 @@ class Backup:
         self._path.unlink(missing_ok=True)
 
 
-def _restore_for_good(seed: _Seed, backup: Backup) -> None:
+def _restore_for_good(seed: _Seed, backup: _Backup) -> None:
     try:
         seed.put_back()
     except Inconclusive as error:

@@ -84,7 +84,7 @@ class Crowd(ScenarioTechnique):
 
 
 @dataclass(frozen=True, kw_only=True)
-class MakeCall:
+class _MakeCall:
     """Tells a process to make a call."""
 
     call: Call
@@ -101,18 +101,18 @@ class MakeCall:
 
 
 @dataclass(frozen=True)
-class CloseHandle:
+class _CloseHandle:
     """Tells a process that the history is over. It responds with the same message."""
 
 
-def serve(session: Session, pipe: Connection) -> None:
+def _serve(session: Session, pipe: Connection) -> None:
     """Carry out orders until this process is killed, or has a result that it cannot send."""
     session.activity.detach()
     target = session.target
     with target.instruments.watching(lock_timeout_ms=LOCK_TIMEOUT_MS, sql_follows_clock=target.depends_on_time):
         while True:
-            order: MakeCall | CloseHandle = pipe.recv()
-            if isinstance(order, CloseHandle):
+            order: _MakeCall | _CloseHandle = pipe.recv()
+            if isinstance(order, _CloseHandle):
                 session.clients.close()
                 pipe.send(order)
                 continue
@@ -123,7 +123,7 @@ def serve(session: Session, pipe: Connection) -> None:
                 session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
 
 
-def _make_call(session: Session, order: MakeCall, pipe: Connection) -> Operation:
+def _make_call(session: Session, order: _MakeCall, pipe: Connection) -> Operation:
     session.call_log.tickets = order.tickets
     session.clock.storage_lag_s = order.storage_lag_s
     session.clock.move_to(order.time)
@@ -193,13 +193,13 @@ class _Processes:
             return
         with self._session.activity.running(CLOSE_ACTIVITY):
             for fork in self._forks:
-                fork.pipe.send(CloseHandle())
+                fork.pipe.send(_CloseHandle())
                 fork.receive()
 
     def _run_round(self, calls: Sequence[Call]) -> list[Operation]:
         session = self._session
         while len(self._forks) < PROCESSES:
-            self._forks.append(session.fork(partial(serve, session)))
+            self._forks.append(session.fork(partial(_serve, session)))
         calls = [self._maybe_cancelled(call) for call in calls]
         forks = self._forks[: len(calls)]
         started_ns = session.clock.real_ns()
@@ -232,9 +232,9 @@ class _Processes:
             return CancelledCall(call, cancelled.cancellation)
         return call
 
-    def _order(self, call: Call, now: float, started_ns: int) -> MakeCall:
+    def _order(self, call: Call, now: float, started_ns: int) -> _MakeCall:
         random = self._context.random
-        return MakeCall(
+        return _MakeCall(
             call=call,
             tickets=self._session.call_log.tickets,
             time=now,
