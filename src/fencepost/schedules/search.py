@@ -99,7 +99,12 @@ def learning(run: Run, independence: Independence) -> Run:
 
 
 def _without_mirror_images(run: Run, alone: Execution) -> Run:
-    """Return a ``Run`` in which A always writes first. ``alone`` is an execution of one of the actors by itself."""
+    """Return a ``Run`` in which A always writes first. ``alone`` is an execution of one of the actors by itself.
+
+    This halves the schedules of two actors that do the same. Until one of them writes, both take the same steps as they
+    do alone. So every schedule in which B writes first is the mirror image of one in which A does, and B can be made to
+    wait for A's first write.
+    """
     writes = [any(access.writes for access in step.footprint) for step in alone.steps]
     if not any(writes):
         return run

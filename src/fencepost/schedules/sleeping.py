@@ -1,7 +1,7 @@
 """Asks the kernel whether a thread sleeps in a lock. Nothing is patched, so this covers locks that existed before.
 
-Linux names the system call in which a thread sleeps. macOS only says that it sleeps, so there ``lock_frames`` looks at
-its frame, and nothing is known of other processes. An actor whose wait is not recognized stalls the scheduler.
+Linux names the system call in which a thread sleeps. macOS only says that it sleeps, so there its innermost frame
+decides, and nothing is known of other processes. An actor whose wait is not recognized stalls the scheduler.
 """
 
 import ctypes
@@ -137,7 +137,11 @@ def _lock_call_of(native_id: int) -> Sleep | None:
 
 @functools.lru_cache
 def lock_call_at(code: CodeType, offset: int) -> Sleep | None:
-    """Do the same for one instruction."""
+    """Return how a thread would sleep in the instruction at an offset, or None if the instruction takes no lock.
+
+    This recognizes ``with lock:`` and ``lock.acquire()``, and so the conditions, events, queues and futures that are
+    built on them. Functions that wait in C by another name, such as ``SimpleQueue.get``, are not recognized.
+    """
     instructions = [instruction for instruction in dis.get_instructions(code) if instruction.offset <= offset]
     if not instructions:
         return None

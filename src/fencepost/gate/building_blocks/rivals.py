@@ -93,6 +93,6 @@ def _shrink_rivals(trial: Callable[[Sequence[Call]], object], rivals: Sequence[C
 
 
 def have_overlapped(operations: Iterable[Operation]) -> bool:
-    """Return whether one of these calls is known to have started before an earlier one ended."""
+    """Return whether a call is known to have started before an earlier one ended. On a single CPU, that is rare."""
     traces = sorted((each.trace for each in operations if each.trace), key=lambda trace: trace.started_ns)
     return any(first.ended_ns is not None and second.started_ns < first.ended_ns for first, second in pairwise(traces))

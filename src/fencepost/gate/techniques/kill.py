@@ -173,7 +173,7 @@ def _require_effect(trial: Trial, scenario: Scenario) -> None:
 
 
 def _killed_at_effects(context: CheckContext, scenario: Scenario) -> Iterator[Trial]:
-    """Yield a trial for each such point of the scenario's call, in which its process has just been killed there."""
+    """Kill the call just before and just after each of its calls of ``EFFECTS``, and yield the trial of each kill."""
     if context.target.effects is None:
         return
     for point in itertools.count():

@@ -149,7 +149,7 @@ def _inode_of(descriptor: int) -> _Inode | None:
 
 
 class _DescriptorSet:
-    """Descriptors of this process, each with the file that it had when it was added."""
+    """Descriptors that can be closed without notice, each with the file that it had when it was added."""
 
     def __init__(self) -> None:
         self._inodes: dict[int, _Inode] = {}

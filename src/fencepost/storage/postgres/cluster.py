@@ -146,7 +146,13 @@ def _unused_files(directory: str, names: list[str]) -> list[str]:
 
 
 def _install_emulations(directory: Path) -> str:
-    """Write the extensions below a directory of the cluster. Return the line for the server's configuration."""
+    """Write the emulated extensions below a directory of the cluster. Return the line for the server's configuration.
+
+    The bundled server lacks two popular extensions, since they need further libraries. Their emulations in SQL are real
+    extensions, in a directory that comes last in ``extension_control_path``. So any form of ``CREATE EXTENSION`` works,
+    and a server that has the originals prefers them. An emulated function either has the results of the original, or
+    raises an error that names the remedy.
+    """
     target = directory / "extension"
     target.mkdir()
     target.chmod(0o755)  # the server's user must read it, whatever the umask is

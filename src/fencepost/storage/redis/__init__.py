@@ -4,7 +4,7 @@ Each check has a server of its own, or a numbered database on the server of ``--
 What ends with a connection is not kept: subscriptions, ``WATCH`` and blocked clients.
 
 - State: ``storage`` keeps ``snapshots`` through a ``connection`` to its ``own_server`` or an ``external_server``.
-- Scheduling: ``backend``, with ``session``, ``footprints``, ``blocking`` and ``responses``.
+- Scheduling: ``backend``, with ``footprints``, ``blocking`` and ``responses``.
 - Fault injection: ``interceptor``, ``faults``, ``clock`` and ``timeouts``.
 - Checks on the code under test: ``confinement`` and ``traffic``.
 """

@@ -36,6 +36,8 @@ class ServerTime(Protocol):
 
 @dataclass
 class _RedisSession:
+    """The state that the server keeps for one connection."""
+
     database: bytes
     is_listening: bool = False
     """Whether the server may send data unasked, such as messages. The client reads those without any packet."""

@@ -268,7 +268,10 @@ def _session_of(connection: RoutedConnection, actor: Actor) -> ConnectionState:
 
 
 class _Leftovers:
-    """The connections and cursors that actors have used. They are kept by id, as a subclass may be unhashable."""
+    """The connections and cursors that actors have used, whose state must not reach into the next execution.
+
+    They are kept by id, as a subclass may be unhashable.
+    """
 
     def __init__(self) -> None:
         self._connections: WeakValueDictionary[int, RoutedConnection] = WeakValueDictionary()

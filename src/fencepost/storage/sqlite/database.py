@@ -133,6 +133,8 @@ class _Seed(Seed):
 
 
 class _Backup:
+    """A copy of the seed beside an SQLite file. The copy remains only if the race could not restore the file."""
+
     def __init__(self, database: str) -> None:
         self._database = database
         self._path = Path(database + BACKUP_SUFFIX)

@@ -1,4 +1,4 @@
-"""One trial in which the task of a call is cancelled. ``cancel`` and ``with_cancellation`` choose the moments.
+"""One trial in which the task of a call is cancelled. The caller chooses the moments.
 
 Each wait of a call has two *moments*, counted from 1: an odd one at its start, and an even one at its end.
 """

@@ -106,7 +106,7 @@ class _CloseHandle:
 
 
 def _serve(session: Session, pipe: Connection) -> None:
-    """Carry out orders until this process is killed, or has a result that it cannot send."""
+    """Run one process of the crowd: carry out orders until it is killed, or has a result that it cannot send."""
     session.activity.detach()
     target = session.target
     with target.instruments.watching(lock_timeout_ms=LOCK_TIMEOUT_MS, sql_follows_clock=target.depends_on_time):

@@ -2,7 +2,7 @@
 
 The fork closes the handle; or exits without closing it; or makes a call, and is perhaps killed in it. The parent must
 then be able to continue. In further parts, both make a call at the same time, and a thread forks while another one is
-in the middle of a call. That fork makes a call, or ends (``fork_exits``).
+in the middle of a call. That fork makes a call, or ends (``exits``).
 """
 
 import contextlib
