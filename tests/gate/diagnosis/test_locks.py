@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.findings.traces import CallTrace
-from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.locks import explain_holders
 from fencepost.gate.violations.problems import WrongResult
 from fencepost.gate.violations.violation import LockHolders, Violation
@@ -16,5 +16,5 @@ pytestmark = pytest.mark.unit
 def test_an_incorrect_result_of_the_very_first_call_is_explained():
     lock = LockHolders("enter", "leave", refused=False)
     first = Operation(Call("enter"), result=False, trace=CallTrace())
-    evidence = Evidence(Violation(WrongResult(first, (True,)), steps=[first], layout=lock))
+    evidence = TrialEvidence(Violation(WrongResult(first, (True,)), steps=[first], layout=lock))
     assert explain_holders(evidence, None, lock).message == "enter() returns a wrong result"

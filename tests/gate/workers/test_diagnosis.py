@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.findings import (
     JobDuplicated,
     JobLost,
@@ -54,7 +54,7 @@ def fault_at(step, event):
 
 
 def diagnostic_of(problem, fault, records, *, server=None, pending=(), guarantee=Guarantee.EXACTLY_ONCE):
-    evidence = Evidence(
+    evidence = WorkerEvidence(
         problem=problem,
         fault=fault,
         history=History([statement(PRODUCER, "INSERT INTO jobs"), Started(FIRST, 0), *records]),

@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.locations import Locator
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.differences import difference_of, notes_on
-from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.phrases import outcome
 from fencepost.gate.diagnosis.timelines import TEXT_WIDTH
 from fencepost.gate.target.target import Target
@@ -23,7 +23,7 @@ _STEP_BACK_HELP = "take order and ids from a counter, not from the time, and exp
 
 
 def diagnose_clock_change(
-    problem: AfterClockChange, evidence: Evidence, counterfactuals: Counterfactuals, target: Target
+    problem: AfterClockChange, evidence: TrialEvidence, counterfactuals: Counterfactuals, target: Target
 ) -> Diagnostic:
     steps = evidence.violation.steps
     change = next(step.change for step in steps if isinstance(step, ClockChanged))
@@ -61,7 +61,7 @@ def _symptom(problem: AfterClockChange) -> str:
             return "the stored state is incorrect"
 
 
-def _timeline(evidence: Evidence) -> list[Entry]:
+def _timeline(evidence: TrialEvidence) -> list[Entry]:
     entries = []
     now = ""
     for step in evidence.violation.steps:

@@ -14,7 +14,7 @@ from fencepost.gate.diagnosis.changed_results import ChangedResults
 from fencepost.gate.diagnosis.clock_changes import diagnose_clock_change
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.differences import difference_of, notes_on, sequential_results
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.faults import explain_lock, explain_write
 from fencepost.gate.diagnosis.locks import explain_holders, remedy_for_lock
 from fencepost.gate.diagnosis.power_loss import explain_power_loss, notes_on_power_loss
@@ -44,9 +44,9 @@ def diagnose(violation: Violation, target: Target) -> Diagnostic:
     """Explain a violation. Run this in the process of the check, which has the model and the code under test."""
     # A model need not cope with a history that never happened. If it raises, do without the counterfactuals.
     with contextlib.suppress(Exception):
-        return _diagnose(Evidence(violation), Counterfactuals(violation, target), target)
+        return _diagnose(TrialEvidence(violation), Counterfactuals(violation, target), target)
     try:
-        return _diagnose(Evidence(violation), Counterfactuals(Violation(violation.problem), target), target)
+        return _diagnose(TrialEvidence(violation), Counterfactuals(Violation(violation.problem), target), target)
     except Exception as error:  # noqa: BLE001 - a finding must not be lost because it cannot be explained
         post_internal_error(error, "while diagnosing a finding")
         return Diagnostic(kind=Kind.WRONG_RESULT, trigger=Trigger.NONE, message=UNEXPLAINED)
@@ -57,13 +57,13 @@ def as_reported(violation: Violation, target: Target) -> Violation:
     changed_results = ChangedResults(violation.recorded_results)
     reported = replace(violation, steps=[changed_results.restore_step(step) for step in violation.steps])
     with contextlib.suppress(Exception):  # as in ``diagnose``
-        expected = sequential_results(Evidence(violation), Counterfactuals(violation, target))
+        expected = sequential_results(TrialEvidence(violation), Counterfactuals(violation, target))
         if expected and isinstance(violation.problem, WrongResult):
             reported.problem = replace(violation.problem, expected=tuple(expected))
     return reported
 
 
-def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
+def _diagnose(evidence: TrialEvidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
     if isinstance(evidence.violation.problem, AfterClockChange):
         return diagnose_clock_change(evidence.violation.problem, evidence, counterfactuals, target)
     conclusion = _conclude(evidence, counterfactuals)
@@ -114,7 +114,7 @@ def _returned_server_error(call: TracedCall) -> bool:
     return isinstance(result, int) and result == HTTPStatus.INTERNAL_SERVER_ERROR
 
 
-def _conclude(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion:
+def _conclude(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Conclusion:
     """Apply the rules, those with the most direct evidence first."""
     if isinstance(evidence.violation.layout, LockHolders):  # there, a lock that outlives its call is intended
         return explain_symptom(evidence) or explain_holders(evidence, counterfactuals, evidence.violation.layout)

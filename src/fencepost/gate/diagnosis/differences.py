@@ -6,7 +6,7 @@ from difflib import SequenceMatcher
 
 from fencepost.findings.diagnostics import Difference
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.phrases import outcome, value_text, without_scratch_path
 from fencepost.gate.diagnosis.wrong_effects import difference_in_effects, notes_on_effects
 from fencepost.gate.violations.problems import (
@@ -32,7 +32,7 @@ EVERY_ORDER = "every sequential order with the results above gives"  # one with 
 MAX_CHANGES = 10  # of a saved baseline; the reproducer lists all
 
 
-def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference | None:
+def difference_of(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Difference | None:
     """Return the difference, or None if the problem is not a matter of one value."""
     match evidence.problem:
         case WrongResult(operation, expected):
@@ -53,13 +53,13 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
             return None
 
 
-def sequential_results(evidence: Evidence, counterfactuals: Counterfactuals) -> list[object]:
+def sequential_results(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> list[object]:
     """If a result is wrong after a race without faults, return what the sequential orders of the race give instead."""
     is_after_race = isinstance(evidence.problem, WrongResult) and evidence.races and not evidence.faulted
     return counterfactuals.sequential_results() if is_after_race else []
 
 
-def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
+def notes_on(evidence: TrialEvidence, difference: Difference | None) -> list[str]:
     """Return the facts about a problem that its difference does not cover."""
     match evidence.problem:
         case NotLinearizable() if difference is None:
@@ -88,7 +88,7 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return []
 
 
-def _of_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference | None:
+def _of_race(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Difference | None:
     """Blame one result, if changing it alone makes the race linearizable: an error if possible, or else the latest."""
     race = evidence.episodes[-1].calls
     suspects = [call for call in race if call.operation.result not in (INDETERMINATE, LOCKED)]
@@ -98,7 +98,7 @@ def _of_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference
     return None
 
 
-def _subject(evidence: Evidence, operation: Operation) -> str:
+def _subject(evidence: TrialEvidence, operation: Operation) -> str:
     """Name the call with the wrong result, so that it cannot be mistaken for an equal call in the timeline."""
     call = evidence.call_of(operation)
     text = "open()" if call and call.stopped_in_open else str(operation.call)

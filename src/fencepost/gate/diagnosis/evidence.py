@@ -79,7 +79,7 @@ class Episode:
     remarks: list[str] = field(default_factory=list)
 
 
-class Evidence:
+class TrialEvidence:
     """The calls of a failed trial. Their results print as they did when the violation was found."""
 
     def __init__(self, violation: Violation) -> None:

@@ -6,7 +6,7 @@ from fencepost.base.text import shorten
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import FileOperation
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import condition, subject
 from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
@@ -21,7 +21,7 @@ RESULT_WIDTH = 30
 MAX_ATTEMPTS = 100  # each one is a step of the model, which is a real call if the model is inferred
 
 
-def explain_lock(evidence: Evidence) -> Conclusion | None:
+def explain_lock(evidence: TrialEvidence) -> Conclusion | None:
     """A call is blocked by, or continues within, something that an earlier call has left open."""
     victim = evidence.stuck or evidence.failing
     for episode_number in reversed(range(len(evidence.episodes))):
@@ -46,7 +46,7 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
     return None
 
 
-def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: TracedStep) -> Conclusion:
+def _unreleased(evidence: TrialEvidence, holder: TracedCall, predicate: str, step: TracedStep) -> Conclusion:
     """If the holder had no fault and did not raise, whatever else happened in the trial is not needed for the bug."""
     conclusion = conclude(evidence, Kind.LOCK_NOT_RELEASED, holder, predicate, step)
     if holder.faults or not holder.has_succeeded:
@@ -55,7 +55,7 @@ def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: Tr
     return replace(conclusion, trigger=Trigger.NONE, message=message)
 
 
-def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | None) -> TracedStep | None:
+def _awaited_lock(evidence: TrialEvidence, holder: TracedCall, victim: TracedCall | None) -> TracedStep | None:
     """Return the step at which the holder claimed what the victim tried last, before it raised or hung."""
     if victim is None or victim.has_succeeded or not victim.steps:
         return None
@@ -71,13 +71,13 @@ def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | N
     return None
 
 
-def _was_locked_again(evidence: Evidence, lock: TracedStep) -> bool:
+def _was_locked_again(evidence: TrialEvidence, lock: TracedStep) -> bool:
     """Closing a file releases its lock without a trace, but then a later call can take the lock."""
     later = (step for call in evidence.calls for step in call.steps if step.time_ns > lock.time_ns)
     return lock.is_flock and any(step.impact.acquires == lock.impact.acquires for step in later)
 
 
-def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> TracedStep | None:
+def _lingering_transaction(evidence: TrialEvidence, call: TracedCall, later: list[TracedCall]) -> TracedStep | None:
     """Return the BEGIN of an unfinished transaction, if a later call shows that it is really still open.
 
     The trace alone cannot tell, because closing a connection ends its transaction without any statement.
@@ -101,12 +101,12 @@ def _on_same_handle(call: TracedCall, others: list[TracedCall]) -> list[TracedCa
     return [other for other in others if other.operation.client == call.operation.client]
 
 
-def _is_lock_error(evidence: Evidence) -> bool:
+def _is_lock_error(evidence: TrialEvidence) -> bool:
     problem = evidence.problem
     return isinstance(problem, WrongResult) and problem.operation.result == LOCKED and not problem.operation.contended
 
 
-def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+def explain_write(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Conclusion | None:
     """The call with the fault took effect neither exactly once nor, if it did not succeed, not at all."""
     call = evidence.faulted
     is_about_data = isinstance(evidence.problem, WrongResult | StateProblem | OpenFailed)
@@ -148,7 +148,7 @@ def _commit_to_blame(call: TracedCall) -> Commit:
     return before_fault[-1] if before_fault else call.commits[0]
 
 
-def _only_its_own_handle_fails(evidence: Evidence, call: TracedCall) -> bool:
+def _only_its_own_handle_fails(evidence: TrialEvidence, call: TracedCall) -> bool:
     failing = evidence.failing
     return failing is not None and failing.operation.client == call.operation.client and _keeps_its_connection(call)
 
@@ -177,7 +177,9 @@ def _was_killed_after_return(call: TracedCall) -> bool:
     return fault.trigger is Trigger.KILL and event.time_ns > call.ended_ns and not has_raised and not is_cancelled
 
 
-def conclude(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: TracedStep | None) -> Conclusion:
+def conclude(
+    evidence: TrialEvidence, kind: Kind, call: TracedCall, predicate: str, step: TracedStep | None
+) -> Conclusion:
     """Return the conclusion that a call does something under the circumstances of the trial, at this step."""
     fault_stack = call.faults[0][0].stack if call.faults else call.error_stack
     return Conclusion(

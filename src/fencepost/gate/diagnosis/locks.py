@@ -5,7 +5,7 @@ from dataclasses import replace
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import FileAction, FileOperation
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.phrases import condition, joined
 from fencepost.gate.diagnosis.races import KEEP_THE_LOCK_FILE, deleted_file, explain_race
 from fencepost.gate.diagnosis.symptoms import explain_generally
@@ -23,7 +23,7 @@ _REMEDIES = {
 }
 
 
-def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
+def explain_holders(evidence: TrialEvidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
     """Return the conclusion for a wrong result in a file whose handles hold a lock."""
     general = explain_generally(evidence)
     if evidence.races:
@@ -52,7 +52,7 @@ def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: 
     return replace(general, message=f"{release.name} frees a lock that another client holds", stack=stack)
 
 
-def _at_deletion(evidence: Evidence, conclusion: Conclusion) -> Conclusion:
+def _at_deletion(evidence: TrialEvidence, conclusion: Conclusion) -> Conclusion:
     """If the lock is on a file, and a call of the race deletes one, point there."""
     steps = [step for call in evidence.suspect_race for step in call.own_steps]
     deletions = [step for step in steps if deleted_file(step)]
@@ -61,7 +61,7 @@ def _at_deletion(evidence: Evidence, conclusion: Conclusion) -> Conclusion:
     return conclusion
 
 
-def _is_about_lock(evidence: Evidence) -> bool:
+def _is_about_lock(evidence: TrialEvidence) -> bool:
     """Return whether the symptom is in the lock, as opposed to other data of the same file."""
     lock = evidence.violation.layout
     if not isinstance(lock, LockHolders) or not evidence.episodes:
@@ -69,7 +69,7 @@ def _is_about_lock(evidence: Evidence) -> bool:
     return any(call.operation.call.function in (lock.acquire, lock.release) for call in evidence.episodes[-1].calls)
 
 
-def remedy_for_lock(evidence: Evidence, conclusion: Conclusion) -> str | None:
+def remedy_for_lock(evidence: TrialEvidence, conclusion: Conclusion) -> str | None:
     if conclusion.kind in (Kind.HANG, Kind.PROCESS_EXIT) or not _is_about_lock(evidence):
         return None
     accesses = [step.access for call in evidence.calls for step in call.steps]
@@ -79,7 +79,7 @@ def remedy_for_lock(evidence: Evidence, conclusion: Conclusion) -> str | None:
     return _REMEDIES.get(conclusion.trigger)
 
 
-def _is_granted_twice(evidence: Evidence, lock: LockHolders) -> bool:
+def _is_granted_twice(evidence: TrialEvidence, lock: LockHolders) -> bool:
     """Return whether the calls with the wrong results, which are the last ones, have all been granted the lock."""
     return all(
         call.operation.call.function == lock.acquire and call.has_succeeded and not _is_refusal(call, lock)

@@ -7,7 +7,7 @@ from pathlib import Path
 from fencepost.base.text import counted
 from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import Statement
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.faults import conclude
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.target.target import Target
@@ -23,7 +23,7 @@ _UNSAFE_PRAGMA = re.compile(r"PRAGMA\s+(synchronous\W+(OFF|0)|journal_mode\W+(OF
 _UNSYNCED_PRAGMA = re.compile(r"PRAGMA\s+synchronous\W+(OFF|0|NORMAL|1)\b", re.IGNORECASE)
 
 
-def explain_power_loss(evidence: Evidence) -> Conclusion | None:
+def explain_power_loss(evidence: TrialEvidence) -> Conclusion | None:
     """The technique has already compared the disk with every prefix of the calls, so only the line is left to find."""
     loss = evidence.power_loss
     if loss is None:
@@ -73,7 +73,7 @@ def _lost_calls(loss: AfterPowerLoss) -> str:
     return f"{first.call} and {counted(len(later), 'later call')}" if later else str(first.call)
 
 
-def _last_writer(evidence: Evidence) -> TracedCall:
+def _last_writer(evidence: TrialEvidence) -> TracedCall:
     """Return the last call before the power loss that has committed anything, or else simply the last one.
 
     A trace does not show the writes to a file that was open already.
@@ -86,7 +86,7 @@ def _last_writer(evidence: Evidence) -> TracedCall:
     return writers[-1] if writers else last
 
 
-def _pragma(evidence: Evidence, pattern: re.Pattern[str]) -> TracedStep | None:
+def _pragma(evidence: TrialEvidence, pattern: re.Pattern[str]) -> TracedStep | None:
     for step in evidence.opening.steps:
         if isinstance(step.access, Statement) and pattern.search(step.access.sql):
             return step

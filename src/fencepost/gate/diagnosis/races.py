@@ -7,7 +7,7 @@ from itertools import combinations, permutations, product
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary
 from fencepost.gate.diagnosis.phrases import joined
 from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
@@ -42,7 +42,7 @@ class _StaleRead:
         return self.read.impact.reads & self.commit.writes
 
 
-def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+def explain_race(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Conclusion | None:
     """Return the conclusion of the first rule that applies to any race, latest race first."""
     for race in reversed(evidence.races):
         rules = _Rules(evidence, counterfactuals, race)
@@ -58,7 +58,7 @@ def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclu
     return _explain_unreadable_file(evidence, counterfactuals)
 
 
-def _explain_unreadable_file(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+def _explain_unreadable_file(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> Conclusion | None:
     """Only calls that raised after reading a file are wrong, and its last write in place was not exclusive."""
     last_calls = evidence.episodes[-1].calls if evidence.episodes else []
     readers = [call for call in last_calls if call.error_stack and call.only_reads and call.own_steps]
@@ -95,7 +95,7 @@ def _explain_unreadable_file(evidence: Evidence, counterfactuals: Counterfactual
 
 
 class _Rules:
-    def __init__(self, evidence: Evidence, counterfactuals: Counterfactuals, race: Sequence[TracedCall]) -> None:
+    def __init__(self, evidence: TrialEvidence, counterfactuals: Counterfactuals, race: Sequence[TracedCall]) -> None:
         self._counterfactuals = counterfactuals
         self._race = race
         self._has_wrong_results = evidence.has_wrong_results(race)

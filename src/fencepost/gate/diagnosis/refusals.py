@@ -4,7 +4,7 @@ import re
 
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import TimeoutIgnored
@@ -19,7 +19,9 @@ _CONTENTION = {Trigger.CONCURRENCY, Trigger.LOCK_TIMEOUT, Trigger.SERVER_FULL}
 _HALF_DONE = (Kind.PARTIAL_WRITE, Kind.INCONSISTENT_READ)
 
 
-def note_on_refusal(evidence: Evidence, kind: Kind, counterfactuals: Counterfactuals, target: Target) -> str | None:
+def note_on_refusal(
+    evidence: TrialEvidence, kind: Kind, counterfactuals: Counterfactuals, target: Target
+) -> str | None:
     """Return the declaration that would excuse the violation, if one would and it is plausible."""
     if not target.traits.may_have_mistakes or _CONTENTION.isdisjoint(evidence.triggers):
         return None
@@ -36,7 +38,7 @@ def note_on_refusal(evidence: Evidence, kind: Kind, counterfactuals: Counterfact
     return None
 
 
-def _may_have_refused(call: TracedCall, evidence: Evidence) -> bool:
+def _may_have_refused(call: TracedCall, evidence: TrialEvidence) -> bool:
     """Return whether a call met another client, and ended as a call does that gives up."""
     result = call.operation.result
     if not evidence.is_contended(call):

@@ -6,13 +6,13 @@ from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.remedies import remedy_for
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.traced_calls import TracedStep
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import CorruptDatabase, ForkBlocked, TimeoutIgnored, WrongEffects
 
 
-def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
+def remedy(evidence: TrialEvidence, conclusion: Conclusion, target: Target) -> str:
     """Return the line of help for a conclusion. It is empty for a contract, whose clauses say what to do."""
     if conclusion.kind is Kind.WRONG_RESULT and not target.traits.may_have_mistakes:  # the model is Fencepost's own
         return ""
@@ -32,7 +32,7 @@ def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
     )
 
 
-def _for_effects(evidence: Evidence, problem: WrongEffects, trigger: Trigger) -> str:
+def _for_effects(evidence: TrialEvidence, problem: WrongEffects, trigger: Trigger) -> str:
     name = f"{problem.effect.name}()"
     kind = problem.kind
     if kind is not Kind.LOST_EFFECT:
@@ -45,7 +45,7 @@ def _for_effects(evidence: Evidence, problem: WrongEffects, trigger: Trigger) ->
     return remedy_for(kind, _layer_of(steps), trigger=trigger, effect=name)
 
 
-def _for_sharing(evidence: Evidence, conclusion: Conclusion) -> str | None:
+def _for_sharing(evidence: TrialEvidence, conclusion: Conclusion) -> str | None:
     """Return the help for a handle or a storage that is shared in a way that the code does not expect."""
     trigger = conclusion.trigger
     if isinstance(evidence.problem, ForkBlocked):
@@ -67,7 +67,7 @@ def _for_sharing(evidence: Evidence, conclusion: Conclusion) -> str | None:
     return None
 
 
-def _for_crash(evidence: Evidence, conclusion: Conclusion, layer: DataLayer | None) -> str | None:
+def _for_crash(evidence: TrialEvidence, conclusion: Conclusion, layer: DataLayer | None) -> str | None:
     """Return the help for a bug that no exception handler can fix, because the process is gone."""
     blames_pragma = layer is DataLayer.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
     loses_only_names = evidence.power_loss is not None and evidence.power_loss.loses_only_names

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import Command
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import condition, joined, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
@@ -39,7 +39,7 @@ from fencepost.program.call_sites import CallStack
 _LEAKED = {Leak.SESSION: "a server session", Leak.TASK: "a task", Leak.THREAD: "a thread"}
 
 
-def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - one case for each problem
+def explain_symptom(evidence: TrialEvidence) -> Conclusion | None:  # noqa: C901 - one case for each problem
     """Return the conclusion for a problem whose kind does not depend on its cause. None for a wrong result or state."""
     problem = evidence.problem
     last_call = evidence.calls[-1] if evidence.calls else None
@@ -92,7 +92,7 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - on
             return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), _last_stack(last_call))
 
 
-def _explain_fork(evidence: Evidence, problem: ForkBlocked | SharedConnection) -> Conclusion:
+def _explain_fork(evidence: TrialEvidence, problem: ForkBlocked | SharedConnection) -> Conclusion:
     if isinstance(problem, SharedConnection):
         name = evidence.calls[-1].name
         message = f"{name} can receive the response to another process's request, because forks share one connection"
@@ -103,7 +103,7 @@ def _explain_fork(evidence: Evidence, problem: ForkBlocked | SharedConnection) -
     return _conclusion(evidence, kind, message, _race_stack(evidence))
 
 
-def _explain_deadlock(evidence: Evidence, operations: tuple[Operation, ...]) -> Conclusion:
+def _explain_deadlock(evidence: TrialEvidence, operations: tuple[Operation, ...]) -> Conclusion:
     calls = [call for call in map(evidence.call_of, operations) if call]
     names = joined(call.name for call in calls)
     if len(calls) > 1:
@@ -120,7 +120,7 @@ def hang_message(hang: CallHangs) -> str:
     return f"{hang.call} does not return within {hang.seconds:g} s"
 
 
-def explain_fork_ending(evidence: Evidence) -> Conclusion | None:
+def explain_fork_ending(evidence: TrialEvidence) -> Conclusion | None:
     """A fork has ended in the middle of a call. The technique has shown that all is correct without that fork."""
     parent = evidence.faulted
     if evidence.fork_ending is None or parent is None:
@@ -131,7 +131,7 @@ def explain_fork_ending(evidence: Evidence) -> Conclusion | None:
     return _conclusion(evidence, kind, message, stacks[0] if stacks else _race_stack(evidence))
 
 
-def explain_generally(evidence: Evidence) -> Conclusion:
+def explain_generally(evidence: TrialEvidence) -> Conclusion:
     """Return the general conclusion for a wrong result or a wrong state."""
     faulted = evidence.faulted
     failing = evidence.failing
@@ -159,7 +159,7 @@ def explain_generally(evidence: Evidence) -> Conclusion:
     return _conclusion(evidence, Kind.WRONG_RESULT, _symptom(evidence) + condition(evidence.triggers), stack)
 
 
-def _explain_hidden_lock_error(evidence: Evidence, call: TracedCall) -> Conclusion:
+def _explain_hidden_lock_error(evidence: TrialEvidence, call: TracedCall) -> Conclusion:
     """The call has returned, although a lock kept it from its work. Point to the statement that met the lock."""
     fault_ns = call.faults[0][0].time_ns
     later = [step for step in call.own_steps if step.time_ns > fault_ns]
@@ -170,7 +170,7 @@ def _explain_hidden_lock_error(evidence: Evidence, call: TracedCall) -> Conclusi
     return _conclusion(evidence, kind, message, suspects[0].event.stack if suspects else _fault_stack(call))
 
 
-def _symptom(evidence: Evidence) -> str:
+def _symptom(evidence: TrialEvidence) -> str:
     match evidence.problem:
         case WrongResult(Operation(call, result)):
             name = subject(evidence.failing) if evidence.failing else f"{call.function}()"
@@ -189,7 +189,7 @@ def _symptom(evidence: Evidence) -> str:
             return "the stored state is wrong"
 
 
-def _with_circumstances(evidence: Evidence, symptom: str, victims: list[TracedCall]) -> str:
+def _with_circumstances(evidence: TrialEvidence, symptom: str, victims: list[TracedCall]) -> str:
     """Add the triggers to a symptom. If the fault hit another call than the victims of the symptom, name that call."""
     faulted = evidence.faulted
     if faulted is None or faulted in victims:
@@ -204,7 +204,7 @@ def _fault_stack(call: TracedCall | None) -> CallStack:
     return event.stack or call.error_stack or _last_stack(call)
 
 
-def _race_stack(evidence: Evidence) -> CallStack:
+def _race_stack(evidence: TrialEvidence) -> CallStack:
     """Return where a call of the race raised or was preempted, or else where one continued after another had run."""
     race = evidence.suspect_race
     for call in race:
@@ -242,7 +242,7 @@ def _last_stack(call: TracedCall | None) -> CallStack:
     return candidates[-1].event.stack if candidates else ()
 
 
-def _conclusion(evidence: Evidence, kind: Kind, message: str, stack: CallStack) -> Conclusion:
+def _conclusion(evidence: TrialEvidence, kind: Kind, message: str, stack: CallStack) -> Conclusion:
     calls = [*evidence.episodes[-1].calls] if evidence.episodes else []
     calls += evidence.suspect_race
     return Conclusion(kind=kind, trigger=evidence.trigger, message=message, stack=stack, calls=calls)

@@ -14,7 +14,7 @@ from fencepost.findings.kinds import Trigger
 from fencepost.findings.locations import Locator
 from fencepost.findings.traces import Access, Command, Event, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
-from fencepost.gate.diagnosis.evidence import Conclusion, Episode, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, Episode, TrialEvidence
 from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import outcome, without_scratch_path
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
@@ -36,7 +36,7 @@ _Timed = tuple[float, Entry]
 
 
 def timeline_of(
-    evidence: Evidence, conclusion: Conclusion, counterfactuals: Counterfactuals, locator: Locator
+    evidence: TrialEvidence, conclusion: Conclusion, counterfactuals: Counterfactuals, locator: Locator
 ) -> list[Entry]:
     builder = _Builder(evidence, conclusion, locator)
     episodes = list(evidence.episodes)
@@ -85,7 +85,7 @@ def _with_short_names(text: str) -> str:
 
 
 class _Builder:
-    def __init__(self, evidence: Evidence, conclusion: Conclusion, locator: Locator) -> None:
+    def __init__(self, evidence: TrialEvidence, conclusion: Conclusion, locator: Locator) -> None:
         self._locator = locator
         self._key_steps = set(conclusion.steps)
         self._opens_race = evidence.fails_to_open_concurrently

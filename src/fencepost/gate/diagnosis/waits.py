@@ -1,7 +1,7 @@
 """Names what a call that hangs is waiting for."""
 
 from fencepost.findings.traces import Command, Statement
-from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.evidence import TrialEvidence
 from fencepost.gate.diagnosis.phrases import subject, without_scratch_path
 from fencepost.gate.diagnosis.timelines import access_text
 from fencepost.gate.diagnosis.traced_calls import TracedStep
@@ -11,7 +11,7 @@ LOOP_STEPS = 8  # a loop that polls is no longer than this
 MIN_ROUNDS = 10
 
 
-def notes_on_wait(evidence: Evidence) -> list[str]:
+def notes_on_wait(evidence: TrialEvidence) -> list[str]:
     """Return a note on the lock, or else the request, that the stuck call tries again and again."""
     stuck = evidence.stuck
     if stuck is None or not isinstance(evidence.problem, CallHangs):

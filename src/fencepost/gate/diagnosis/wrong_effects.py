@@ -3,14 +3,14 @@
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Difference
 from fencepost.findings.kinds import Kind
-from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.phrases import condition, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.violations.problems import WrongEffects
 from fencepost.program.call_sites import CallStack
 
 
-def explain_effects(evidence: Evidence, problem: WrongEffects) -> Conclusion:
+def explain_effects(evidence: TrialEvidence, problem: WrongEffects) -> Conclusion:
     race = evidence.suspect_race
     suspect = evidence.faulted or (race or evidence.calls)[-1]
     culprit = (problem.operation and evidence.call_of(problem.operation)) or suspect

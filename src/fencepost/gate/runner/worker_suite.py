@@ -27,7 +27,7 @@ from fencepost.gate.workers.baseline import Baseline, observe_baseline
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.retries import Retries, observe_retries
 from fencepost.gate.workers.run import FEW_JOBS
 from fencepost.gate.workers.script import Reproducer, write_reproducer
@@ -76,11 +76,11 @@ class _Failure:
     """What a check that has found a problem sends to the runner."""
 
     diagnostic: Diagnostic
-    evidence: Evidence
+    evidence: WorkerEvidence
     stats: Stats
 
 
-def _outcome(evidence: Evidence | None, stats: Stats) -> Result | _Failure:
+def _outcome(evidence: WorkerEvidence | None, stats: Stats) -> Result | _Failure:
     return Result(Status.PASSED, stats=stats) if evidence is None else _Failure(diagnose(evidence), evidence, stats)
 
 

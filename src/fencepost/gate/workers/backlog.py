@@ -6,14 +6,14 @@ from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline
 from fencepost.gate.workers.events import TOGETHER
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.findings import JobDuplicated, JobLost
 from fencepost.gate.workers.retries import wait_for_recovery
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
 
-def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
+def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> WorkerEvidence | None:
     """Start a second worker while the first is in a job that has waited. That job must not look abandoned.
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
@@ -25,7 +25,7 @@ def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> 
     return None if _run(target, baseline, new_directory(directory), backlog_s=0) else evidence
 
 
-def _run(target: WorkerTarget, baseline: Baseline, directory: Path, backlog_s: float) -> Evidence | None:
+def _run(target: WorkerTarget, baseline: Baseline, directory: Path, backlog_s: float) -> WorkerEvidence | None:
     job = baseline.first_job
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[TOGETHER], baseline.traits) as run:
         if not run.clock.moves_storage:

@@ -10,7 +10,7 @@ import psutil
 from fencepost.base.errors import ConfigError
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.pending import Rows, StoredWord, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
 from fencepost.gate.workers.target import WorkerTarget
@@ -68,7 +68,7 @@ class Baseline:
     """The job that the worker starts first."""
     code: frozenset[Code]
     """The code that runs when nothing goes wrong."""
-    duplicate: Evidence | None = None
+    duplicate: WorkerEvidence | None = None
     """The evidence for a job that has completed more than once."""
 
     @property

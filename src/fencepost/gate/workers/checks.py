@@ -7,14 +7,14 @@ from pathlib import Path
 from fencepost.gate.results import Check
 from fencepost.gate.workers.baseline import Baseline
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
 from fencepost.gate.workers.retries import Retries
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.verdict import check_event
 from fencepost.program.worker_events import BRIEF_S
 
-Trial = Callable[[Path], Evidence | None]
+Trial = Callable[[Path], WorkerEvidence | None]
 """Takes an unused scratch directory, and returns the evidence for a problem, if any. It may raise ``Unsupported``."""
 
 TOGETHER_PART = "1"

@@ -7,7 +7,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -45,7 +45,7 @@ TRIGGERS = {
 }
 
 
-def diagnose(evidence: Evidence) -> Diagnostic:
+def diagnose(evidence: WorkerEvidence) -> Diagnostic:
     """Return the diagnostic for the problem of a run."""
     problem = evidence.problem
     history = evidence.history
@@ -119,7 +119,7 @@ def _consequence(problem: Problem) -> str:  # noqa: C901 - one case for each pro
             assert_never(problem)
 
 
-def _failure(failing: Failing, evidence: Evidence) -> str:
+def _failure(failing: Failing, evidence: WorkerEvidence) -> str:
     """Describe the attempts that raise, as a clause that follows "if"."""
     job = "it" if failing.job == evidence.job else f"job {failing.job!r}"
     if failing.times == ALWAYS:
@@ -127,7 +127,7 @@ def _failure(failing: Failing, evidence: Evidence) -> str:
     return f"{job} raises" if failing.times == 1 else f"{job} raises {failing.times} times"
 
 
-def _with_failure(condition: str, fault: Fault, evidence: Evidence) -> str:
+def _with_failure(condition: str, fault: Fault, evidence: WorkerEvidence) -> str:
     """Add the failure of a job to the clause for a fault, in the order in which they happened."""
     if evidence.failing is None:
         return condition
@@ -137,7 +137,7 @@ def _with_failure(condition: str, fault: Fault, evidence: Evidence) -> str:
     return f"{condition}, and {failure} in another worker" if fault.is_brief else f"{condition}, and then {failure}"
 
 
-def _condition(fault: Fault, evidence: Evidence) -> str:
+def _condition(fault: Fault, evidence: WorkerEvidence) -> str:
     """Describe the fault and its failpoint, as a clause that follows "if"."""
     moment = _moment(fault.failpoint.report, evidence.job, evidence.server)
     match fault.event:
@@ -184,7 +184,7 @@ def _location_without_fault(problem: Problem, history: History) -> Location | No
     return None
 
 
-def _difference(evidence: Evidence) -> Difference:  # noqa: C901 - one case for each problem
+def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901 - one case for each problem
     problem = evidence.problem
     guarantee = evidence.guarantee.value
     match problem:
@@ -228,7 +228,7 @@ def _change(problem: ResultOverwritten) -> str:
     return "changed its row"
 
 
-def _notes(evidence: Evidence) -> list[str]:
+def _notes(evidence: WorkerEvidence) -> list[str]:
     notes = []
     if evidence.exceeded_grace_period:
         notes.append(f"worker 1 was killed because it did not exit within {STOP_GRACE_S} s, Docker's grace period")
@@ -256,7 +256,7 @@ def _notes(evidence: Evidence) -> list[str]:
     return notes
 
 
-def _notes_on_duplicate(evidence: Evidence) -> list[str]:
+def _notes_on_duplicate(evidence: WorkerEvidence) -> list[str]:
     """Return the notes for a job that is duplicated although no worker and no connection has failed."""
     notes = []
     first, second = evidence.history.first_two_starts(evidence.job)

@@ -28,7 +28,7 @@ class Fault:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Evidence:
+class WorkerEvidence:
     """The most severe problem of a run, and its circumstances."""
 
     problem: Problem

@@ -10,7 +10,7 @@ from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline
 from fencepost.gate.workers.events import RAISED, WorkerEvent
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import EarlyRetry, JobLost
 from fencepost.gate.workers.retries import Retries, wait_for_recovery
@@ -22,7 +22,9 @@ from fencepost.program.worker_events import start_and_await_read
 REPETITIONS = 2  # a back-off may be random, so one short wait proves nothing
 
 
-def check_first_attempt(target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path) -> Evidence | None:
+def check_first_attempt(
+    target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path
+) -> WorkerEvidence | None:
     """Let the first attempt fail. If the queue retries at all, the job must then complete as ``PROMISE`` says."""
     is_owed = retries.attempts > 1 or target.config.promises_retry
     failing = replace(retries.failing(1), fate=Fate.RETRY if is_owed else Fate.NOTHING)
@@ -39,13 +41,13 @@ def check_first_attempt(target: WorkerTarget, baseline: Baseline, retries: Retri
 
 def check_stale_fetch(
     target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path, fetch: str
-) -> Evidence | None:
+) -> WorkerEvidence | None:
     """Pause a worker at the failpoint ``fetch``, while the job fails in another. It must not start the retry early.
 
     How long a retry must wait is unknown. But one that a new worker would not start at a later time is too early.
     """
 
-    def check() -> Evidence | None:
+    def check() -> WorkerEvidence | None:
         failing = retries.failing(1)
         return check_event(target, baseline, new_directory(directory), WorkerEvent.HELD_UP, fetch, failing, brief=True)
 

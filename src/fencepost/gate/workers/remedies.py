@@ -4,7 +4,7 @@ from typing import assert_never
 
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.findings import (
     EarlyRetry,
     JobBlocked,
@@ -28,7 +28,7 @@ CLAIM_ONLY_IF_DUE = "a read can go stale: let the statement that claims a job ch
 FENCE = "give each claim a new token, and store a result or a retry only if the job still has that token"
 
 
-def remedy(evidence: Evidence) -> str:  # noqa: C901 - one case for each problem
+def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each problem
     """Return the usual fix in one line."""
     match evidence.problem:
         case JobLost():
@@ -55,7 +55,7 @@ def remedy(evidence: Evidence) -> str:  # noqa: C901 - one case for each problem
             assert_never(evidence.problem)
 
 
-def _for_lost_job(evidence: Evidence) -> str:
+def _for_lost_job(evidence: WorkerEvidence) -> str:
     if evidence.backlog_s:
         return "let a job expire only after it has been claimed, or give it more time to live than LEASE_S"
     if evidence.fault and evidence.fault.follows_fetch:
@@ -93,7 +93,7 @@ def _for_slow_job(fault: Fault) -> str:
     return "keep the job claimed while it runs: renew its lease well before it expires, or set a shorter time limit"
 
 
-def _for_duplicate_without_fault(evidence: Evidence) -> str:
+def _for_duplicate_without_fault(evidence: WorkerEvidence) -> str:
     first, second = evidence.history.first_two_starts(evidence.job)
     if first.thread_id == second.thread_id and not first.is_in_event_loop:
         return "one thread ran the job twice: acknowledge or skip past it before the next fetch, and call did(job) once"
@@ -107,7 +107,7 @@ def _for_duplicate_without_fault(evidence: Evidence) -> str:
     )
 
 
-def _for_duplicated_job(evidence: Evidence) -> str:
+def _for_duplicated_job(evidence: WorkerEvidence) -> str:
     if evidence.backlog_s:
         return "start the lease of a job when it is claimed, not when it is enqueued: set its heartbeat in the claim"
     if evidence.failing and evidence.event is WorkerEvent.HELD_UP:
@@ -119,7 +119,7 @@ def _for_duplicated_job(evidence: Evidence) -> str:
     return _for_duplicate_after_fault(evidence.fault, evidence)
 
 
-def _for_duplicate_after_fault(fault: Fault, evidence: Evidence) -> str:
+def _for_duplicate_after_fault(fault: Fault, evidence: WorkerEvidence) -> str:
     match fault.event:
         case WorkerEvent.HELD_UP if fault.is_brief:
             return CLAIM_ONLY_IF_DUE
@@ -139,7 +139,7 @@ def _for_duplicate_after_fault(fault: Fault, evidence: Evidence) -> str:
             return 'a kill can precede the acknowledgment: make the job idempotent, and set PROMISE to "at least once"'
 
 
-def _graceful_shutdown(evidence: Evidence) -> str:
+def _graceful_shutdown(evidence: WorkerEvidence) -> str:
     history = evidence.history
     stop = history.first_signal()
     if isinstance(evidence.problem, SlowShutdown):
@@ -153,7 +153,7 @@ def _graceful_shutdown(evidence: Evidence) -> str:
     return f"on {stop.name}, finish or release every claimed job before exiting, even one that was only just claimed"
 
 
-def _atomic_claim(evidence: Evidence) -> str:
+def _atomic_claim(evidence: WorkerEvidence) -> str:
     if evidence.server is ServerKind.REDIS:
         return "claim each job atomically, with a single command such as BLMOVE or with a Lua script"
     if evidence.server is ServerKind.POSTGRES:

@@ -14,7 +14,7 @@ from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline, Code
 from fencepost.gate.workers.events import RAISED
-from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
 from fencepost.gate.workers.findings import JobBlocked, JobLost
 from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
@@ -54,7 +54,7 @@ class Retries:
     dead_words: frozenset[StoredWord] | None
     """As in ``Failing``; None if no row names the job in the end."""
     failpoints: tuple[HandlerFailpoint, ...]
-    evidence: Evidence | None
+    evidence: WorkerEvidence | None
 
     def failing(self, times: int, earlier_backoffs_s: tuple[float, ...] = ()) -> Failing:
         """Return the plan for a run in which this many attempts fail, and a second fault may cost one more."""
@@ -91,7 +91,7 @@ def observe_retries(target: WorkerTarget, baseline: Baseline, directory: Path) -
         )
 
 
-def _judge_other_job(run: WorkerRun, failing_job: str, *, gives_up: bool) -> Evidence | None:
+def _judge_other_job(run: WorkerRun, failing_job: str, *, gives_up: bool) -> WorkerEvidence | None:
     waiting_job = run.owed_job()
     blocked = run.evidence(JobBlocked(waiting_job), fault=None) if waiting_job and not gives_up else None
     run.deployment.fail(failing_job, times=0)

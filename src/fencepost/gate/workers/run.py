@@ -18,7 +18,7 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, Problem
 from fencepost.gate.workers.history import History
@@ -188,9 +188,9 @@ class WorkerRun:
             raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
         return worker
 
-    def evidence(self, problem: Problem, fault: Fault | None) -> Evidence:
+    def evidence(self, problem: Problem, fault: Fault | None) -> WorkerEvidence:
         """Return the evidence for a problem, from the run so far."""
-        return Evidence(
+        return WorkerEvidence(
             problem=problem,
             fault=fault,
             failing=self.failing,

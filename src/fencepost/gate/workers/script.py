@@ -20,7 +20,7 @@ from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.failing import ALWAYS
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -101,7 +101,7 @@ class Reproducer:
     advances_clock: bool
 
 
-def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evidence, message: str) -> Reproducer:
+def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: WorkerEvidence, message: str) -> Reproducer:
     """Return the reproducer of the finding with this message."""
     settings = target.bootstrap_settings
     drivers = [DRIVERS[name] for name in settings.drivers]
@@ -157,7 +157,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
 
 
 def _steps(
-    config: WorkerConfig, traits: WorkerTraits, evidence: Evidence, workers: int
+    config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence, workers: int
 ) -> tuple[list[str], list[Tool]]:
     """Return the lines that repeat the run, and the tools that they use."""
     fault = evidence.fault
@@ -189,7 +189,9 @@ def _steps(
     return [*steps, *_steps_with_fault(config, fault, evidence, workers)], tools
 
 
-def _steps_with_backlog(config: WorkerConfig, traits: WorkerTraits, evidence: Evidence) -> tuple[list[str], list[Tool]]:
+def _steps_with_backlog(
+    config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence
+) -> tuple[list[str], list[Tool]]:
     aging = f"deployment.clock.advance({_lease(config)})  # the jobs wait"
     if not isinstance(evidence.problem, JobDuplicated):
         return [aging, "deployment.start_successor(delay_s=0)"], []
@@ -198,20 +200,20 @@ def _steps_with_backlog(config: WorkerConfig, traits: WorkerTraits, evidence: Ev
     return [aging, *steps, overlap], [worker_events.outlast_lease]
 
 
-def _failing(evidence: Evidence) -> list[str]:
+def _failing(evidence: WorkerEvidence) -> list[str]:
     if evidence.failing is None:
         return []
     times = "10**9" if evidence.failing.times == ALWAYS else evidence.failing.times
     return [f"deployment.fail({evidence.failing.job!r}, times={times})"]
 
 
-def _backoff(evidence: Evidence) -> list[str]:
+def _backoff(evidence: WorkerEvidence) -> list[str]:
     if evidence.failing is None or not evidence.failing.backoff_s:
         return []
     return [f"deployment.clock.advance({evidence.failing.backoff_s:g})  # ends a back-off", "deployment.settle()"]
 
 
-def _workers_needed(evidence: Evidence) -> int:
+def _workers_needed(evidence: WorkerEvidence) -> int:
     """Return how many workers the reproducer starts. A delay shows only until a later worker recovers the job."""
     if isinstance(evidence.problem, JobNotReleased | SlowShutdown):
         return FIRST_SUCCESSOR
@@ -220,7 +222,7 @@ def _workers_needed(evidence: Evidence) -> int:
     return len(evidence.history.workers)
 
 
-def _advances_clock(evidence: Evidence, workers: int) -> bool:
+def _advances_clock(evidence: WorkerEvidence, workers: int) -> bool:
     if evidence.backlog_s or _backoff(evidence):
         return not isinstance(evidence.problem, EarlyRetry)
     if evidence.fault is None:
@@ -234,7 +236,7 @@ def _lease(config: WorkerConfig) -> str:
     return repr(config.lease_s).removesuffix(".0")
 
 
-def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: Evidence) -> list[str]:
+def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: WorkerEvidence) -> list[str]:
     arguments = [repr(failpoint)]
     if traits.has_long_jobs:
         arguments.append(f"timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}")
@@ -247,7 +249,7 @@ def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: Evidence
     ]
 
 
-def _steps_with_fault(config: WorkerConfig, fault: Fault, evidence: Evidence, workers: int) -> list[str]:
+def _steps_with_fault(config: WorkerConfig, fault: Fault, evidence: WorkerEvidence, workers: int) -> list[str]:
     lease = _lease(config)
     if fault.event is WorkerEvent.STOPPED:
         injection = [f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"]
@@ -263,7 +265,7 @@ def _steps_with_fault(config: WorkerConfig, fault: Fault, evidence: Evidence, wo
     return steps
 
 
-def _symptom(evidence: Evidence, workers: int) -> symptoms.Indicator:
+def _symptom(evidence: WorkerEvidence, workers: int) -> symptoms.Indicator:
     job = evidence.job if evidence.is_staged else None  # a race may hit any job
     match evidence.problem:
         case JobLost() | JobNotReleased() | JobForgotten() | JobBlocked():
@@ -287,7 +289,7 @@ def _symptom(evidence: Evidence, workers: int) -> symptoms.Indicator:
             assert_never(evidence.problem)
 
 
-def _condition(evidence: Evidence, symptom: symptoms.Indicator) -> str:
+def _condition(evidence: WorkerEvidence, symptom: symptoms.Indicator) -> str:
     """Return the expression for whether the run has shown the bug. It is None if only the storage would tell."""
     match evidence.problem:
         case ResultOverwritten(is_failure=True):  # a finished job that runs again must have been reopened
@@ -298,7 +300,7 @@ def _condition(evidence: Evidence, symptom: symptoms.Indicator) -> str:
             return symptom.condition()
 
 
-def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
+def _obstacle(evidence: WorkerEvidence, traits: WorkerTraits) -> str:
     if traits.import_sets_up:
         return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
     if isinstance(evidence.problem, Leftover | ResultOverwritten):

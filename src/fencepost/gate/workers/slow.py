@@ -12,7 +12,7 @@ from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.findings import JobDuplicated
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
@@ -25,7 +25,7 @@ STALL_WINDOW_S = 1  # a stall of the machine this shortly before a second start 
 
 
 class SlowOutcome(NamedTuple):
-    evidence: Evidence | None
+    evidence: WorkerEvidence | None
     held_s: float
     """How long the job was kept running, by the clocks of the workers."""
 

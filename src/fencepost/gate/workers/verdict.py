@@ -12,7 +12,7 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import TOGETHER, WorkerEvent
-from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.evidence import Fault, WorkerEvidence
 from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -49,7 +49,7 @@ def check_event(
     failing: Failing | None = None,
     *,
     brief: bool = False,
-) -> Evidence | None:
+) -> WorkerEvidence | None:
     """Inject the event at the failpoint named ``part``. Return the evidence for a problem, or None if there is none.
 
     ``directory`` is an unused scratch directory. With ``brief``, a pause ends before any lease. Raise ``Unsupported``
@@ -60,7 +60,7 @@ def check_event(
     guarantee = target.config.guarantees[event]
     follows_fetch = event is WorkerEvent.HELD_UP and part in baseline.fetches
 
-    def check(directory: Path, *, looks_for_stall: bool) -> Evidence | None:
+    def check(directory: Path, *, looks_for_stall: bool) -> WorkerEvidence | None:
         with start_run(target, directory, FEW_JOBS, guarantee, baseline.traits) as run:
             if failing:
                 run.fail(failing)
@@ -79,7 +79,7 @@ def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
     return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.usual_s > MANY_JOBS_LIMIT_S else JOB_NAMES
 
 
-def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
+def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> WorkerEvidence | None:
     """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
 
     ``directory`` is an unused scratch directory. If the workers never compete for the jobs, raise ``ConfigError``, or
@@ -102,7 +102,7 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
     raise Unsupported(messages.ONLY_ONE_WORKER)
 
 
-def _run_together(run: WorkerRun, barrier_s: float) -> Evidence | None:
+def _run_together(run: WorkerRun, barrier_s: float) -> WorkerEvidence | None:
     traits = run.traits
     workers = run.deployment.start_together(CONCURRENT_WORKERS, barrier_s)
     # A worker may still crash when all jobs are complete, so do not end this wait early.
@@ -157,10 +157,10 @@ class _EventCheck:
         self._delay: SlowShutdown | JobNotReleased | JobForgotten | None = None
         self._loss: JobLost | None = None
         self._looks_for_stall = looks_for_stall
-        self._stall: Evidence | None = None
+        self._stall: WorkerEvidence | None = None
         self._stale_action: ResultOverwritten | EarlyRetry | None = None
 
-    def run(self) -> Evidence | None:
+    def run(self) -> WorkerEvidence | None:
         """Run the check to its end, and return the evidence for its most severe problem."""
         self._inject()
         self._run.wait_for_retry()
@@ -244,7 +244,7 @@ class _EventCheck:
             self._loss = JobLost(job)
 
 
-def _evidence(run: WorkerRun, problems: Iterable[Problem | None], fault: Fault | None) -> Evidence | None:
+def _evidence(run: WorkerRun, problems: Iterable[Problem | None], fault: Fault | None) -> WorkerEvidence | None:
     """Return the evidence for the first of these problems that has occurred. They are ordered by severity."""
     problem = next((problem for problem in problems if problem), None)
     return run.evidence(problem, fault) if problem else None
