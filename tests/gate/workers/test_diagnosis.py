@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import (
     JobDuplicated,
     JobLost,
@@ -50,7 +50,7 @@ def job_run(worker, job, **options):
 def fault_at(step, event):
     job = None if step.is_statement else step.subject
     report = FailpointReport(step.kind, step.subject, job, None, step.worker, step.thread_id, None)
-    return Fault(event, ReachedFailpoint(report, 1, b""))
+    return WorkerFault(event, ReachedFailpoint(report, 1, b""))
 
 
 def diagnostic_of(problem, fault, records, *, server=None, pending=(), guarantee=Guarantee.EXACTLY_ONCE):

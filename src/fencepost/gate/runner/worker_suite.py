@@ -23,7 +23,7 @@ from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.gate.stats import Stat, Stats
 from fencepost.gate.workers import checks, messages
 from fencepost.gate.workers.backlog import check_backlog
-from fencepost.gate.workers.baseline import Baseline, observe_baseline
+from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
@@ -84,7 +84,7 @@ def _outcome(evidence: WorkerEvidence | None, stats: Stats) -> Result | _Failure
     return Result(Status.PASSED, stats=stats) if evidence is None else _Failure(diagnose(evidence), evidence, stats)
 
 
-def _run_trial(trial: checks.Trial, scratch: Path) -> Result | _Failure:
+def _run_trial(trial: checks.WorkerTrial, scratch: Path) -> Result | _Failure:
     return _outcome(trial(scratch), Stats())
 
 
@@ -119,14 +119,14 @@ class WorkerSuite(Suite):
         result = self._result_of(outcome, check) if isinstance(outcome, _Failure) else outcome
         return replace(result, seconds=time.monotonic() - started)
 
-    def _observe_baseline(self) -> Baseline:
+    def _observe_baseline(self) -> WorkerBaseline:
         check = Check("baseline", part="")
         first = self._supervise(partial(observe_baseline, self._target), check)
-        if isinstance(first, Baseline):
+        if isinstance(first, WorkerBaseline):
             return first
         # An import that creates its tables unconditionally works only on a new storage, so try again with one.
         second = self._supervise(partial(observe_baseline, self._target, import_sets_up=True), check)
-        if isinstance(second, Baseline):
+        if isinstance(second, WorkerBaseline):
             return second
         raise ConfigError(first.message)
 
@@ -171,7 +171,7 @@ class WorkerSuite(Suite):
         trials = checks.trials_with_failing_job(self._target, self._baseline, retries, check)
         return self._run_trials(check, trials, stats)
 
-    def _run_trials(self, check: Check, trials: list[checks.Trial], stats_of_each: Stats) -> Result | _Failure:
+    def _run_trials(self, check: Check, trials: list[checks.WorkerTrial], stats_of_each: Stats) -> Result | _Failure:
         """Run the trials up to the first failure, each with a time limit of its own. Return the worst outcome."""
         stats = Stats()
         warning: _Failure | None = None

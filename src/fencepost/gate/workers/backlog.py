@@ -4,7 +4,7 @@ from pathlib import Path
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import TOGETHER
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.findings import JobDuplicated, JobLost
@@ -13,7 +13,7 @@ from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, new_directory, star
 from fencepost.gate.workers.target import WorkerTarget
 
 
-def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> WorkerEvidence | None:
+def check_backlog(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> WorkerEvidence | None:
     """Start a second worker while the first is in a job that has waited. That job must not look abandoned.
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
@@ -25,7 +25,7 @@ def check_backlog(target: WorkerTarget, baseline: Baseline, directory: Path) -> 
     return None if _run(target, baseline, new_directory(directory), backlog_s=0) else evidence
 
 
-def _run(target: WorkerTarget, baseline: Baseline, directory: Path, backlog_s: float) -> WorkerEvidence | None:
+def _run(target: WorkerTarget, baseline: WorkerBaseline, directory: Path, backlog_s: float) -> WorkerEvidence | None:
     job = baseline.first_job
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[TOGETHER], baseline.traits) as run:
         if not run.clock.moves_storage:

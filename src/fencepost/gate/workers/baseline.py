@@ -33,7 +33,7 @@ EVENTS_OF_UNSEEN_STORAGE = frozenset({WorkerEvent.KILLED, WorkerEvent.STOPPED})
 
 
 @dataclass(frozen=True)
-class Failpoint:
+class BaselineFailpoint:
     """A failpoint that the worker reaches when nothing goes wrong."""
 
     name: str
@@ -58,10 +58,10 @@ class Code(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Baseline:
+class WorkerBaseline:
     """What a run without faults shows about a worker. It can be pickled."""
 
-    failpoints: tuple[Failpoint, ...]
+    failpoints: tuple[BaselineFailpoint, ...]
     """The failpoints, in the order in which to check them."""
     traits: WorkerTraits
     first_job: str
@@ -101,7 +101,7 @@ class Baseline:
         return parts
 
 
-def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> Baseline:
+def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> WorkerBaseline:
     """Let one worker run its jobs without any fault. Raise ``ConfigError`` unless they complete.
 
     ``directory`` is an unused scratch directory. For ``import_sets_up``, see ``WorkerTraits``. Only trying can tell
@@ -137,7 +137,7 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
     failpoints = sorted(recorder.failpoints_with_fetches(), key=recorder.is_startup)
     traits = WorkerTraits(import_sets_up, usual_s, frozenset(pending_words))
     first_job = next(iter(deployment.starts))
-    return Baseline(tuple(failpoints), traits, first_job, frozenset(recorder.code), duplicate)
+    return WorkerBaseline(tuple(failpoints), traits, first_job, frozenset(recorder.code), duplicate)
 
 
 def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
@@ -185,7 +185,7 @@ class _Recorder:
     """Records the failpoints of a worker. It reads the storage at each one, to find out which follow a write."""
 
     def __init__(self, run: WorkerRun) -> None:
-        self.failpoints: list[Failpoint] = []
+        self.failpoints: list[BaselineFailpoint] = []
         self.code: Counter[Code] = Counter()
         self.rows_at_last_effect: Rows = frozenset()
         self._startup: dict[str, Code] = {}  # the failpoints before the first job
@@ -215,11 +215,11 @@ class _Recorder:
         has_job = kind is not WorkerFailpointKind.STATEMENT or not precedes_jobs
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
-        self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
+        self.failpoints.append(BaselineFailpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
         if not (self._run.deployment.starts or reached.report.is_implicit or self._follows_write(reached.report)):
             self._early_reads.setdefault(Code.of(reached.report), reached.name)
 
-    def failpoints_with_fetches(self) -> list[Failpoint]:
+    def failpoints_with_fetches(self) -> list[BaselineFailpoint]:
         """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
         repeated = {code: name for code, name in self._early_reads.items() if self.code[code] > 1}
         # SQLite holds a read lock until the rows of a SELECT are fetched. A worker that is paused earlier blocks all
@@ -235,7 +235,7 @@ class _Recorder:
             for failpoint in self.failpoints
         ]
 
-    def is_startup(self, failpoint: Failpoint) -> bool:
+    def is_startup(self, failpoint: BaselineFailpoint) -> bool:
         """Return whether a failpoint comes before any job is touched, or in code that runs only before the first."""
         return failpoint.precedes_jobs or self._startup.get(failpoint.name) in self._startup_code
 

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from fencepost.gate.results import Check
-from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
@@ -14,7 +14,7 @@ from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.verdict import check_event
 from fencepost.program.worker_events import BRIEF_S
 
-Trial = Callable[[Path], WorkerEvidence | None]
+WorkerTrial = Callable[[Path], WorkerEvidence | None]
 """Takes an unused scratch directory, and returns the evidence for a problem, if any. It may raise ``Unsupported``."""
 
 TOGETHER_PART = "1"
@@ -25,7 +25,7 @@ FAILED_JOB = "a failed job"
 """This part stands for several failpoints, which are known only once a job has failed."""
 
 
-def parts_by_technique(baseline: Baseline) -> dict[str, list[str]]:
+def parts_by_technique(baseline: WorkerBaseline) -> dict[str, list[str]]:
     """Return the parts that run by default."""
     parts = {event.value: baseline.parts(event) for event in WorkerEvent}
     for event in (WorkerEvent.KILLED, WorkerEvent.HELD_UP):
@@ -37,7 +37,9 @@ def has_failing_job(check: Check) -> bool:
     return check.technique == RAISED or check.part == FAILED_JOB
 
 
-def trials_at_failpoint(target: WorkerTarget, baseline: Baseline, event: WorkerEvent, part: str) -> list[Trial]:
+def trials_at_failpoint(
+    target: WorkerTarget, baseline: WorkerBaseline, event: WorkerEvent, part: str
+) -> list[WorkerTrial]:
     """Return the trials of an event. A read can go stale in two ways: its job has been started, or finished."""
     trial = partial(check_event, target, baseline, event=event, part=part)
     if event is WorkerEvent.HELD_UP and part in baseline.fetches:
@@ -45,7 +47,9 @@ def trials_at_failpoint(target: WorkerTarget, baseline: Baseline, event: WorkerE
     return [trial]
 
 
-def trials_with_failing_job(target: WorkerTarget, baseline: Baseline, retries: Retries, check: Check) -> list[Trial]:
+def trials_with_failing_job(
+    target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, check: Check
+) -> list[WorkerTrial]:
     """Return the trials of a check for which ``has_failing_job`` is true."""
     if check.part == EVERY_ATTEMPT:
         return [lambda _directory: retries.evidence]
@@ -54,7 +58,7 @@ def trials_with_failing_job(target: WorkerTarget, baseline: Baseline, retries: R
 
     event = WorkerEvent(check.technique)
     inject = partial(check_event, target, baseline, event=event)
-    trials: list[Trial] = []
+    trials: list[WorkerTrial] = []
     for failpoint in retries.failpoints:
         # A kill after a read leaves the same storage as an earlier kill.
         if failpoint.follows_write or event is WorkerEvent.HELD_UP:

@@ -7,7 +7,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -17,10 +17,10 @@ from fencepost.gate.workers.findings import (
     JobLost,
     JobNotReleased,
     Leftover,
-    Problem,
     ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
+    WorkerProblem,
     WorkerStalled,
 )
 from fencepost.gate.workers.history import History
@@ -90,7 +90,7 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
     )
 
 
-def _consequence(problem: Problem) -> str:  # noqa: C901 - one case for each problem
+def _consequence(problem: WorkerProblem) -> str:  # noqa: C901 - one case for each problem
     match problem:
         case JobLost(job):
             return f"job {job!r} is lost"
@@ -127,7 +127,7 @@ def _failure(failing: Failing, evidence: WorkerEvidence) -> str:
     return f"{job} raises" if failing.times == 1 else f"{job} raises {failing.times} times"
 
 
-def _with_failure(condition: str, fault: Fault, evidence: WorkerEvidence) -> str:
+def _with_failure(condition: str, fault: WorkerFault, evidence: WorkerEvidence) -> str:
     """Add the failure of a job to the clause for a fault, in the order in which they happened."""
     if evidence.failing is None:
         return condition
@@ -137,7 +137,7 @@ def _with_failure(condition: str, fault: Fault, evidence: WorkerEvidence) -> str
     return f"{condition}, and {failure} in another worker" if fault.is_brief else f"{condition}, and then {failure}"
 
 
-def _condition(fault: Fault, evidence: WorkerEvidence) -> str:
+def _condition(fault: WorkerFault, evidence: WorkerEvidence) -> str:
     """Describe the fault and its failpoint, as a clause that follows "if"."""
     moment = _moment(fault.failpoint.report, evidence.job, evidence.server)
     match fault.event:
@@ -173,7 +173,7 @@ def _verb(report: FailpointReport) -> str:
     return report.label.removeprefix(FETCH_LABEL_PREFIX).partition(" ")[0].upper()
 
 
-def _location_without_fault(problem: Problem, history: History) -> Location | None:
+def _location_without_fault(problem: WorkerProblem, history: History) -> Location | None:
     """Return where a worker crashed, or the last query before the second start of a duplicated job."""
     if isinstance(problem, WorkerCrashed):
         return history.location_of_crash(problem.worker)

@@ -5,7 +5,14 @@ from dataclasses import dataclass
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.failing import Failing
-from fencepost.gate.workers.findings import JobBlocked, JobDuplicated, JobProblem, Leftover, Problem, ResultOverwritten
+from fencepost.gate.workers.findings import (
+    JobBlocked,
+    JobDuplicated,
+    JobProblem,
+    Leftover,
+    ResultOverwritten,
+    WorkerProblem,
+)
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.records import OrphansKilled
@@ -14,7 +21,7 @@ from fencepost.storage.guard.addresses import ServerKind
 
 
 @dataclass(frozen=True)
-class Fault:
+class WorkerFault:
     """An event, and the failpoint at which it was injected."""
 
     event: WorkerEvent
@@ -31,8 +38,8 @@ class Fault:
 class WorkerEvidence:
     """The most severe problem of a run, and its circumstances."""
 
-    problem: Problem
-    fault: Fault | None
+    problem: WorkerProblem
+    fault: WorkerFault | None
     """None if nothing was injected at a failpoint."""
     failing: Failing | None = None
     backlog_s: float = 0

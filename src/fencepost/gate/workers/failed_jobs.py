@@ -8,7 +8,7 @@ import psutil
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import RAISED, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import Failing, Fate
@@ -23,7 +23,7 @@ REPETITIONS = 2  # a back-off may be random, so one short wait proves nothing
 
 
 def check_first_attempt(
-    target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path
+    target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path
 ) -> WorkerEvidence | None:
     """Let the first attempt fail. If the queue retries at all, the job must then complete as ``PROMISE`` says."""
     is_owed = retries.attempts > 1 or target.config.promises_retry
@@ -40,7 +40,7 @@ def check_first_attempt(
 
 
 def check_stale_fetch(
-    target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path, fetch: str
+    target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path, fetch: str
 ) -> WorkerEvidence | None:
     """Pause a worker at the failpoint ``fetch``, while the job fails in another. It must not start the retry early.
 
@@ -65,7 +65,7 @@ def check_stale_fetch(
 
 
 def _is_due(
-    target: WorkerTarget, baseline: Baseline, retries: Retries, directory: Path, fetch_label: str, after_s: float
+    target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path, fetch_label: str, after_s: float
 ) -> bool:
     """Return whether a worker that starts this long after a failure takes the job with its first fetch."""
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[RAISED], baseline.traits) as run:

@@ -106,4 +106,4 @@ class Leftover:
 
 
 JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten | JobBlocked | EarlyRetry | ResultOverwritten
-Problem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover
+WorkerProblem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover

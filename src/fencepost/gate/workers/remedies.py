@@ -4,7 +4,7 @@ from typing import assert_never
 
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import (
     EarlyRetry,
     JobBlocked,
@@ -87,7 +87,7 @@ def _for_stalled_worker(history: History) -> str:
     return "after a connection error, open a new connection and resume fetching jobs, or let the process exit"
 
 
-def _for_slow_job(fault: Fault) -> str:
+def _for_slow_job(fault: WorkerFault) -> str:
     if fault.failpoint.report.job_style is JobStyle.BLOCKS_LOOP:
         return "the job blocks the event loop: run it with asyncio.to_thread, and renew its lease while it runs"
     return "keep the job claimed while it runs: renew its lease well before it expires, or set a shorter time limit"
@@ -119,7 +119,7 @@ def _for_duplicated_job(evidence: WorkerEvidence) -> str:
     return _for_duplicate_after_fault(evidence.fault, evidence)
 
 
-def _for_duplicate_after_fault(fault: Fault, evidence: WorkerEvidence) -> str:
+def _for_duplicate_after_fault(fault: WorkerFault, evidence: WorkerEvidence) -> str:
     match fault.event:
         case WorkerEvent.HELD_UP if fault.is_brief:
             return CLAIM_ONLY_IF_DUE

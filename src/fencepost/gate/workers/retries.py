@@ -12,7 +12,7 @@ import psutil
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.baseline import Baseline, Code
+from fencepost.gate.workers.baseline import Code, WorkerBaseline
 from fencepost.gate.workers.events import RAISED
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
@@ -68,7 +68,7 @@ class Retries:
         return Failing(self.job, times, fate, self.backoff_s, earlier_backoffs_s, self.dead_words or frozenset())
 
 
-def observe_retries(target: WorkerTarget, baseline: Baseline, directory: Path) -> Retries:
+def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> Retries:
     """Let every attempt at the first job fail. ``directory`` is an unused scratch directory."""
     job = baseline.first_job
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[RAISED], baseline.traits) as run:
@@ -115,7 +115,7 @@ def wait_for_recovery(run: WorkerRun) -> str | None:
 class _Observer:
     """Drives a run from one attempt to the next, and records the failpoints that the baseline has not reached."""
 
-    def __init__(self, run: WorkerRun, baseline: Baseline) -> None:
+    def __init__(self, run: WorkerRun, baseline: WorkerBaseline) -> None:
         self.failpoints: list[HandlerFailpoint] = []
         self.backoffs_s: list[float] = []
         self._run = run

@@ -18,9 +18,9 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing, Fate
-from fencepost.gate.workers.findings import JobDuplicated, Leftover, Problem
+from fencepost.gate.workers.findings import JobDuplicated, Leftover, WorkerProblem
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
@@ -188,7 +188,7 @@ class WorkerRun:
             raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
         return worker
 
-    def evidence(self, problem: Problem, fault: Fault | None) -> WorkerEvidence:
+    def evidence(self, problem: WorkerProblem, fault: WorkerFault | None) -> WorkerEvidence:
         """Return the evidence for a problem, from the run so far."""
         return WorkerEvidence(
             problem=problem,

@@ -20,7 +20,7 @@ from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import ALWAYS
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -249,7 +249,7 @@ def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: WorkerEv
     ]
 
 
-def _steps_with_fault(config: WorkerConfig, fault: Fault, evidence: WorkerEvidence, workers: int) -> list[str]:
+def _steps_with_fault(config: WorkerConfig, fault: WorkerFault, evidence: WorkerEvidence, workers: int) -> list[str]:
     lease = _lease(config)
     if fault.event is WorkerEvent.STOPPED:
         injection = [f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"]

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import JobDuplicated
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
@@ -34,7 +34,9 @@ class _MachineStalled(Exception):
     """The job has started again, but perhaps only because a heartbeat got no CPU."""
 
 
-def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: str, effort: float) -> SlowOutcome:
+def check_slow(
+    target: WorkerTarget, baseline: WorkerBaseline, directory: Path, part: str, effort: float
+) -> SlowOutcome:
     """Keep the job that starts at the failpoint ``part`` running, and see whether it also completes elsewhere.
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` or ``ConfigError`` if there can be no verdict.
@@ -74,7 +76,7 @@ def _prolong_job(run: WorkerRun, worker: PausedWorker, budget_s: float) -> SlowO
         return SlowOutcome(None, now - started)
     if run.clock.warp.has_stalled_since(now - STALL_WINDOW_S):
         raise _MachineStalled
-    fault = Fault(WorkerEvent.SLOW, worker.failpoint, duration_s=now - started)
+    fault = WorkerFault(WorkerEvent.SLOW, worker.failpoint, duration_s=now - started)
     return SlowOutcome(run.evidence(JobDuplicated(job, deployment.completions[job]), fault), now - started)
 
 

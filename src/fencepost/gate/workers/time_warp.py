@@ -43,7 +43,7 @@ GREENLET_LIBRARIES = ("gevent", "eventlet")
 _UNTIMED_WAITS = ("wait4", "waitid", "rt_sigsuspend", "pause")
 
 
-class Source(NamedTuple):
+class WakeSource(NamedTuple):
     """What can end a wait, apart from its timeout."""
 
     is_silent: Callable[[], bool]
@@ -52,7 +52,7 @@ class Source(NamedTuple):
     """Redis has timers of its own, such as the timeout of BLPOP."""
 
 
-WORKER = Source(lambda: True)
+WORKER = WakeSource(lambda: True)
 """Another thread or process of the worker."""
 
 
@@ -188,7 +188,7 @@ class TimeWarp:
         finally:
             self._shared.is_exempt[thread_id] = False
 
-    def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None, source: Source = WORKER) -> ResultT:
+    def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None, source: WakeSource = WORKER) -> ResultT:
         """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout expires."""
         shared = self._shared
         thread_id = threading.get_native_id()

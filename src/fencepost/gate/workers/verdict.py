@@ -9,20 +9,20 @@ import psutil
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
+from fencepost.gate.workers.baseline import UNSEEN_STORAGE, WorkerBaseline
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import TOGETHER, WorkerEvent
-from fencepost.gate.workers.evidence import Fault, WorkerEvidence
+from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
     EarlyRetry,
     JobForgotten,
     JobLost,
     JobNotReleased,
-    Problem,
     ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
+    WorkerProblem,
     WorkerStalled,
 )
 from fencepost.gate.workers.history import History
@@ -42,7 +42,7 @@ CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
 
 def check_event(
     target: WorkerTarget,
-    baseline: Baseline,
+    baseline: WorkerBaseline,
     directory: Path,
     event: WorkerEvent,
     part: str,
@@ -65,7 +65,7 @@ def check_event(
             if failing:
                 run.fail(failing)
             worker = run.start_paused(event, part)
-            fault = Fault(event, worker.failpoint, is_brief=brief, follows_fetch=follows_fetch)
+            fault = WorkerFault(event, worker.failpoint, is_brief=brief, follows_fetch=follows_fetch)
             return _EventCheck(run, fault, worker, looks_for_stall=looks_for_stall).run()
 
     evidence = check(directory, looks_for_stall=True)
@@ -74,12 +74,12 @@ def check_event(
     return evidence
 
 
-def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
+def concurrent_jobs(baseline: WorkerBaseline) -> Sequence[str]:
     """Return the jobs of ``check_together``."""
     return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.usual_s > MANY_JOBS_LIMIT_S else JOB_NAMES
 
 
-def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> WorkerEvidence | None:
+def check_together(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> WorkerEvidence | None:
     """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
 
     ``directory`` is an unused scratch directory. If the workers never compete for the jobs, raise ``ConfigError``, or
@@ -110,7 +110,7 @@ def _run_together(run: WorkerRun, barrier_s: float) -> WorkerEvidence | None:
     if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
         run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
 
-    problems: list[Problem | None] = []
+    problems: list[WorkerProblem | None] = []
     # While the workers repeat one long job, the others are only waiting for their turn.
     if not (traits.has_long_jobs and run.duplicated_job()) and (job := _job_that_never_completes(run)):
         problems.append(JobLost(job))
@@ -128,7 +128,7 @@ def _job_that_never_completes(run: WorkerRun) -> str | None:
     return None
 
 
-def _stalls_anyway(target: WorkerTarget, baseline: Baseline, directory: Path) -> bool:
+def _stalls_anyway(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> bool:
     """Return whether the worker ignores new jobs even without a fault, as when it fetches jobs only at startup."""
     with start_run(target, new_directory(directory), FEW_JOBS, Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
         worker = run.deployment.start_worker()
@@ -149,7 +149,7 @@ def _crash_of(run: WorkerRun, worker: psutil.Popen) -> WorkerCrashed | None:
 class _EventCheck:
     """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
 
-    def __init__(self, run: WorkerRun, fault: Fault, worker: PausedWorker, *, looks_for_stall: bool) -> None:
+    def __init__(self, run: WorkerRun, fault: WorkerFault, worker: PausedWorker, *, looks_for_stall: bool) -> None:
         self._run = run
         self._fault = fault
         self._worker = worker
@@ -244,7 +244,9 @@ class _EventCheck:
             self._loss = JobLost(job)
 
 
-def _evidence(run: WorkerRun, problems: Iterable[Problem | None], fault: Fault | None) -> WorkerEvidence | None:
+def _evidence(
+    run: WorkerRun, problems: Iterable[WorkerProblem | None], fault: WorkerFault | None
+) -> WorkerEvidence | None:
     """Return the evidence for the first of these problems that has occurred. They are ordered by severity."""
     problem = next((problem for problem in problems if problem), None)
     return run.evidence(problem, fault) if problem else None

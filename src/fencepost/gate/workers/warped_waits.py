@@ -16,7 +16,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.base.patching import like_builtin
-from fencepost.gate.workers.time_warp import Source, TimeWarp
+from fencepost.gate.workers.time_warp import TimeWarp, WakeSource
 from fencepost.program.attributes import patched
 from fencepost.program.postgres_proxy import OPEN_PROXIES, PROXY_THREAD_NAME
 from fencepost.program.worker_protocol import DEPLOYMENT_SOCKET, DEPLOYMENT_VARIABLE
@@ -198,7 +198,7 @@ class _Peer(enum.Enum):
     UNKNOWN = enum.auto()  # such as another server, whose timers do not follow a jump
 
 
-def _source_of(warp: TimeWarp, peers: set[_Peer]) -> Source:
+def _source_of(warp: TimeWarp, peers: set[_Peer]) -> WakeSource:
     def is_silent() -> bool:
         if peers <= {_Peer.WORKER, _Peer.REDIS}:
             return True
@@ -206,7 +206,7 @@ def _source_of(warp: TimeWarp, peers: set[_Peer]) -> Source:
             return False
         return not any(proxy.is_busy() for proxy in list(OPEN_PROXIES))
 
-    return Source(is_silent, is_redis=_Peer.REDIS in peers)
+    return WakeSource(is_silent, is_redis=_Peer.REDIS in peers)
 
 
 def _peer_of_descriptor(file: Any) -> _Peer:
