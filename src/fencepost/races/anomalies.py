@@ -12,7 +12,7 @@ from fencepost.base.text import listed
 from fencepost.findings.kinds import Anomaly, Kind
 from fencepost.races.narrowing import narrow_writes
 from fencepost.races.observations import Observation, serial_order
-from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
+from fencepost.races.oracle import ExecutionVerdict, Problem, describe_order, describe_reason
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import ACTOR_NAMES, Refusal
 from fencepost.storage.sql.catalog import Catalog
@@ -56,7 +56,7 @@ _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 
 def conclude(
     observation: Observation,
-    verdict: Verdict,
+    verdict: ExecutionVerdict,
     catalog: Catalog,
     serial: Sequence[Observation],
     matters: Callable[[Statement], bool] = lambda _: True,
@@ -124,7 +124,7 @@ def _interruption(by_actor: list[list[Statement]]) -> Conclusion:
     return Conclusion(Anomaly.UNKNOWN, "the outcome is incorrect if the actors run concurrently")
 
 
-def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Conclusion | None:
+def _mishandled_refusal(by_actor: list[list[Statement]], verdict: ExecutionVerdict) -> Conclusion | None:
     for actor, statements in enumerate(by_actor):
         name = ACTOR_NAMES[actor]
         refused = [statement for statement in statements if statement.response.refusal][-1:]

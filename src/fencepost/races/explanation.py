@@ -12,7 +12,7 @@ from fencepost.program.call_sites import raising_stack
 from fencepost.races.anomalies import Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
 from fencepost.races.observations import Observation
-from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
+from fencepost.races.oracle import ExecutionVerdict, Oracle, Problem, SerialOracle, is_failed_assertion
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure
 from fencepost.races.secrets import Secrets
@@ -79,7 +79,7 @@ def _message(conclusion: Conclusion) -> str:
     return f"{conclusion.anomaly}: {conclusion.sentence}"
 
 
-def _notes(observation: Observation, verdict: Verdict, secrets: Secrets) -> list[str]:
+def _notes(observation: Observation, verdict: ExecutionVerdict, secrets: Secrets) -> list[str]:
     if verdict.problem is Problem.DEADLOCK:
         return ["the database cannot detect this, so Fencepost made the waiting statement fail"]
     if verdict.problem is Problem.BROKEN_INVARIANT:
@@ -101,7 +101,7 @@ def _may_differ_only_in_rowids(observation: Observation, oracle: SerialOracle) -
 
 
 def _location(
-    observation: Observation, verdict: Verdict, conclusion: Conclusion, timeline: Timeline
+    observation: Observation, verdict: ExecutionVerdict, conclusion: Conclusion, timeline: Timeline
 ) -> Location | None:
     if conclusion.evidence:
         return timeline.locate(conclusion.evidence[0].request.stack)

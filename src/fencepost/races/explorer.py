@@ -10,7 +10,7 @@ from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
 from fencepost.races.notices import note_raised_refusals
 from fencepost.races.observations import Observation
-from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle, Verdict
+from fencepost.races.oracle import ExecutionVerdict, InvariantOracle, Oracle, Reason, SerialOracle
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure, Report
 from fencepost.races.times import Times
@@ -131,7 +131,7 @@ class _Explorer:
 
         return explain(failure, self._oracle, self._executor.seed, is_retry=self._options.is_retry)
 
-    def _verdict(self, observation: Observation) -> Verdict:
+    def _verdict(self, observation: Observation) -> ExecutionVerdict:
         verdict = self._oracle.verdict(observation)
         if verdict.problem is None:
             raising = [actor for actor in verdict.refused if observation.error_of(actor) is not None]

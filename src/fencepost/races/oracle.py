@@ -35,7 +35,7 @@ class Problem(Enum):
 
 
 @dataclass(frozen=True)
-class Verdict:
+class ExecutionVerdict:
     problem: Problem | None = None
     actor: int | None = None
     """The actor that has the problem, if it is that of one actor."""
@@ -62,7 +62,7 @@ class Oracle(Protocol):
     def warnings(self) -> list[str]:
         """Return the reasons to doubt the verdicts on the executions that were scrutinized."""
 
-    def verdict(self, observation: Observation) -> Verdict: ...
+    def verdict(self, observation: Observation) -> ExecutionVerdict: ...
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
         """Learn what can be learned from the replay of a failure, before the verdict is final."""
@@ -105,17 +105,17 @@ class InvariantOracle:
     def warnings(self) -> list[str]:
         return []
 
-    def verdict(self, observation: Observation) -> Verdict:
+    def verdict(self, observation: Observation) -> ExecutionVerdict:
         if verdict := _failure_in_any_case(observation):
             return verdict
         crashed = _crashed(observation, _error_types(self._serial))
         refused = _reasons(observation, crashed, self._tolerated, self._serial)
         if observation.broken_invariant:
             unaffected = _unaffected(observation, self._serial)
-            return Verdict(Problem.BROKEN_INVARIANT, refused=refused, unaffected=unaffected)
+            return ExecutionVerdict(Problem.BROKEN_INVARIANT, refused=refused, unaffected=unaffected)
         for actor in crashed:
             if actor not in refused:
-                return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
+                return ExecutionVerdict(Problem.UNEXPECTED_ERROR, actor, refused)
         return _verdict_on_refusals(refused, self._tolerated)
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
@@ -175,12 +175,12 @@ class SerialOracle:
             if self.normalizer.hides_words_in(column)
         ]
 
-    def verdict(self, observation: Observation) -> Verdict:
+    def verdict(self, observation: Observation) -> ExecutionVerdict:
         if verdict := _failure_in_any_case(observation):
             return verdict
         actors = observation.results.keys()
         if self._is_explained(observation, actors):
-            return Verdict()
+            return ExecutionVerdict()
         telling = [actor for actor in actors if self._has_told(observation, actor)]
         serial = self.references(actors)
         refused = _reasons(observation, telling, self._tolerated, serial)
@@ -189,8 +189,8 @@ class SerialOracle:
                 return _verdict_on_refusals({actor: refused[actor] for actor in absent}, self._tolerated)
         for actor in _crashed(observation, _error_types(serial)):
             if actor not in refused:
-                return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
-        return Verdict(Problem.NOT_SERIALIZABLE, refused=refused, unaffected=_unaffected(observation, serial))
+                return ExecutionVerdict(Problem.UNEXPECTED_ERROR, actor, refused)
+        return ExecutionVerdict(Problem.NOT_SERIALIZABLE, refused=refused, unaffected=_unaffected(observation, serial))
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
         """Run the serial orders again: a clock in seconds may have ticked since, for the first time.
@@ -238,12 +238,12 @@ class SerialOracle:
         return all(result(reference) != result(observation) for reference in self.references(observation.results))
 
 
-def _failure_in_any_case(observation: Observation) -> Verdict | None:
+def _failure_in_any_case(observation: Observation) -> ExecutionVerdict | None:
     if observation.execution.deadlocked:
-        return Verdict(Problem.DEADLOCK)
+        return ExecutionVerdict(Problem.DEADLOCK)
     for actor in observation.results:
         if is_failed_assertion(observation.error_of(actor)):
-            return Verdict(Problem.UNEXPECTED_ERROR, actor)
+            return ExecutionVerdict(Problem.UNEXPECTED_ERROR, actor)
     return None
 
 
@@ -276,11 +276,11 @@ def _unaffected(observation: Observation, serial: Collection[Observation]) -> li
     return [actor for actor in observation.results if is_routine(observation, actor, serial)]
 
 
-def _verdict_on_refusals(refused: dict[int, Reason], tolerated: Collection[Reason]) -> Verdict:
+def _verdict_on_refusals(refused: dict[int, Reason], tolerated: Collection[Reason]) -> ExecutionVerdict:
     for actor, reason in refused.items():
         if reason not in tolerated:
-            return Verdict(Problem.FORBIDDEN_REFUSAL, actor, refused)
-    return Verdict(refused=refused)
+            return ExecutionVerdict(Problem.FORBIDDEN_REFUSAL, actor, refused)
+    return ExecutionVerdict(refused=refused)
 
 
 def _subsets(actors: Collection[int]) -> Iterator[set[int]]:

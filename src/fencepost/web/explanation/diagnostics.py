@@ -8,7 +8,8 @@ from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.locations import location_of
 from fencepost.races.anomalies import Conclusion, conclude
-from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.oracle import ExecutionVerdict as Verdict
+from fencepost.races.oracle import Problem
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
