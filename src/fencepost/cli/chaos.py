@@ -17,7 +17,7 @@ from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.files import create_results_directory
 from fencepost.gate.report.log import NoticeLog
-from fencepost.gate.report.outcomes import UNJUDGED, Outcome
+from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.progress import chaos_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
@@ -58,7 +58,7 @@ class Campaign:
         self._duration_s = 60 * options.minutes
         self._deadline = time.monotonic() + self._duration_s
         self._display = Display(sys.stdout)
-        self._outcomes: list[Outcome] = []
+        self._outcomes: list[CheckOutcome] = []
 
     def run(self) -> Verdict:
         """Run the campaign. The report is written even if it is interrupted."""
@@ -67,7 +67,7 @@ class Campaign:
             self._run_batches()
             if reason := explain_blind_spots(self._outcomes):
                 test_id = f"{self._options.file}::{UNJUDGED}"
-                self._outcomes.append(Outcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
+                self._outcomes.append(CheckOutcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
         except BaseException:
             self._report(is_finished=False)
             raise
@@ -106,7 +106,7 @@ class Campaign:
         for notice in report.notices:
             self._log.add(notice)
         for check, result in report.results:
-            outcome = Outcome(
+            outcome = CheckOutcome(
                 f"{self._options.file}::{check.name}",
                 check,
                 result,

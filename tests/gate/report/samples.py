@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.findings.diagnostics import Diagnostic, Difference, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Trigger
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.results import Check, Finding, Reproduction, Result, Status, Verdict
 from fencepost.gate.stats import STEPS, Stats
@@ -69,22 +69,22 @@ def found(
     file: str = "check_settings.py",
     reproducer: Sequence[str] = ('print("lost")',),
     **details: Any,
-) -> Outcome:
+) -> CheckOutcome:
     """Return the outcome of a check with a finding. ``details`` are fields of the ``Finding``."""
     finding = Finding(diagnostic=diagnostic, **{"reproduction": Reproduction.CONFIRMED} | details)
     return outcome_of(name, Result(status, diagnostic.message, list(reproducer), finding), file)
 
 
-def ended(status: Status = Status.PASSED, name: str = "interleave[short]", *, effort: float = 1) -> Outcome:
+def ended(status: Status = Status.PASSED, name: str = "interleave[short]", *, effort: float = 1) -> CheckOutcome:
     """Return the outcome of a check that has tried something, and has no finding."""
     outcome = outcome_of(name, Result(status, stats=Stats({STEPS: 1})))
     return replace(outcome, check=replace(outcome.check, effort=effort))
 
 
-def outcome_of(name: str, result: Result, file: str = "check_settings.py") -> Outcome:
+def outcome_of(name: str, result: Result, file: str = "check_settings.py") -> CheckOutcome:
     technique, _, part = name.removesuffix("]").partition("[")
-    return Outcome(f"{file}::{name}", Check(technique, part, seed=1), result)
+    return CheckOutcome(f"{file}::{name}", Check(technique, part, seed=1), result)
 
 
-def run_of(*outcomes: Outcome, directory: Path = PROJECT / "results", **settings: Any) -> Run:
+def run_of(*outcomes: CheckOutcome, directory: Path = PROJECT / "results", **settings: Any) -> Run:
     return Run(verdict=Verdict.INVALID, outcomes=outcomes, directory=directory, seed=1, **settings)

@@ -7,7 +7,7 @@ import pytest
 
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report import messages, verdict_json
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
 from fencepost.gate.results import Check, Result, Status, Verdict
@@ -23,7 +23,7 @@ FORKS = Stat("forks", plural="forked processes", singular="forked process")
 
 def outcome(status=Status.PASSED, counts=None, *, message="", technique="kill", seconds=0):
     check = Check(technique, "a")
-    return Outcome(f"x.py::{check.name}", check, Result(status, message, stats=Stats(counts), seconds=seconds))
+    return CheckOutcome(f"x.py::{check.name}", check, Result(status, message, stats=Stats(counts), seconds=seconds))
 
 
 def row_of(*outcomes):
@@ -132,7 +132,7 @@ def test_the_caveats_of_the_verdict_keep_their_wording():
 
 def test_a_check_that_does_not_apply_is_no_caveat():
     result = Result(Status.SKIPPED, "there is no lock", is_applicable=False)
-    rows = tabulate([PASSED, Outcome("x.py::blocked[a]", Check("blocked", "a"), result)])
+    rows = tabulate([PASSED, CheckOutcome("x.py::blocked[a]", Check("blocked", "a"), result)])
     assert verdict_with_caveats(Verdict.VALID, rows) == "valid"
     assert (rows[1].label, rows[1].description) == ("skipped", "there is no lock")
 

@@ -33,7 +33,7 @@ MAX_POINTS = 500  # each trial repeats the call up to its point, so the work gro
 
 
 @dataclass
-class Coverage:
+class CheckCoverage:
     """What a check has tried. Without it, a check that passes has shown nothing."""
 
     stats: Stats = field(default_factory=Stats)
@@ -63,7 +63,7 @@ class CheckContext:
     """Whether the actors of a race may be threads of one process."""
     pass_over: Callable[[Violation], bool] = lambda _violation: False
     """Returns whether the user has accepted a violation, and then records it. If so, the technique may go on."""
-    coverage: Coverage = field(default_factory=Coverage)
+    coverage: CheckCoverage = field(default_factory=CheckCoverage)
     output: list[str] = field(default_factory=list)
     """Lines for the user to read if the check passes."""
     set_aside: Violation | None = None

@@ -16,7 +16,7 @@ WAITS_FOR_LEFTOVERS = 10
 
 
 @dataclass(frozen=True)
-class Checkpoint:
+class WaitCheckpoint:
     """The point of a trial from which time passes. Later calls and probes could repair what the wait would show."""
 
     wait: Call

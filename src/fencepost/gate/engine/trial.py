@@ -9,7 +9,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.effect_oracle import AcceptedTrial
-from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, Checkpoint, final_wait
+from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, WaitCheckpoint, final_wait
 from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
@@ -58,7 +58,7 @@ class Trial:
         self._start = start
         self._scenario = scenario
         self._never_opened = never_opened
-        self._checkpoint: Checkpoint | None = None
+        self._checkpoint: WaitCheckpoint | None = None
         self._untraced_before = session.target.instruments.sqlite.untraced_count
 
     # Recording
@@ -179,14 +179,14 @@ class Trial:
         if problem := oracle.check(outcome):
             raise self.violation(problem)
 
-    def _take_checkpoint(self, *, may_write: bool) -> Checkpoint | None:
+    def _take_checkpoint(self, *, may_write: bool) -> WaitCheckpoint | None:
         wait = final_wait(self.session.target, self.states, self._history)
         if wait is None:
             return None
         snapshot = self.session.snapshots.take_within_trial() if may_write else None
-        return Checkpoint(wait, snapshot, tuple(self.steps), tuple(self._history), frozenset(self.states))
+        return WaitCheckpoint(wait, snapshot, tuple(self.steps), tuple(self._history), frozenset(self.states))
 
-    def _check_after_waiting(self, checkpoint: Checkpoint) -> None:
+    def _check_after_waiting(self, checkpoint: WaitCheckpoint) -> None:
         try:
             self._wait_and_observe(checkpoint, waits=1)
         except Violation as violation:
@@ -197,7 +197,7 @@ class Trial:
             except Violation:
                 raise violation from None
 
-    def _wait_and_observe(self, checkpoint: Checkpoint, waits: int) -> None:
+    def _wait_and_observe(self, checkpoint: WaitCheckpoint, waits: int) -> None:
         session = self.session
         if checkpoint.snapshot:
             session.clients.close()

@@ -23,11 +23,11 @@ from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.gate.inference.baseline_process import (
     CALL_TIMEOUT_S,
-    Blocked,
     PrefixOutcome,
     Query,
     QueryMessage,
     ResultMessage,
+    Waiting,
     serve,
 )
 from fencepost.gate.inference.imprints import Imprint
@@ -95,7 +95,7 @@ class Baseline:
         return results
 
     def results(self, script: Script) -> list[object]:
-        """Return the result of each call, if each client keeps its handle. ``Blocked`` stands for an endless wait."""
+        """Return the result of each call, if each client keeps its handle. ``Waiting`` stands for an endless wait."""
         first, second = self._ask(Query(script, keeps_handles=True))
         return list(map(generalize, first, second))
 
@@ -129,7 +129,7 @@ class Baseline:
         started = time.monotonic()
         responses = self._exchange(query)
         results = [response.result for response in responses if response is not None]
-        is_blocked = any(isinstance(result, Blocked) for result in results)
+        is_blocked = any(isinstance(result, Waiting) for result in results)
         if len(results) == len(responses) and not is_blocked:
             return results
         self.stop()

@@ -80,7 +80,7 @@ class PrefixOutcome:
 
 
 @dataclass(frozen=True)
-class Blocked:
+class Waiting:
     """The result if a call keeps waiting for another client. The process exits after sending it."""
 
 
@@ -129,7 +129,7 @@ class _Responder:
         query = request.query
         if query not in self._results:
             with _giving_up_eventually(
-                functools.partial(self._pipe.send, ResultMessage(request.sender_pid, Blocked()))
+                functools.partial(self._pipe.send, ResultMessage(request.sender_pid, Waiting()))
             ):
                 try:
                     self._results[query] = self._run(query)
@@ -192,14 +192,14 @@ def _results_of_script(session: Session, script: Script) -> list[object]:
             response = processes.run(call.client, functools.partial(_call_or_give_up, call))
             if response is None:
                 os._exit(0)  # as if this process had made the call
-            if isinstance(response, Blocked):
+            if isinstance(response, Waiting):
                 processes.kill(call.client)
-            results.append(response if isinstance(response, Blocked) else response.result)
+            results.append(response if isinstance(response, Waiting) else response.result)
     return results
 
 
 def _call_or_give_up(call: ClientCall, client: Client) -> Operation:
-    with _giving_up_eventually(functools.partial(client.pipe.send, Blocked()), MAX_WAITS_IN_SCRIPT):
+    with _giving_up_eventually(functools.partial(client.pipe.send, Waiting()), MAX_WAITS_IN_SCRIPT):
         return replace(make_call(call, client), trace=None)
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.clients import FIRST_CLIENT
 from fencepost.gate.inference.baseline import Baseline
-from fencepost.gate.inference.baseline_process import Blocked
+from fencepost.gate.inference.baseline_process import Waiting
 from fencepost.gate.inference.excuses import declared_results, is_among
 from fencepost.gate.target.arguments import ResultOf, domains_by_operation
 from fencepost.gate.target.operations import operation_error
@@ -73,7 +73,7 @@ class LockModel(Model):
         if script in self._results:
             return
         for length, result in enumerate(self.baseline.results(script), 1):
-            if isinstance(result, Blocked):
+            if isinstance(result, Waiting):
                 raise waiting_error(self._target, script[length - 1])
             self._results.setdefault(script[:length], result)
 

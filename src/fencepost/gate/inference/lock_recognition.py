@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.inference.baseline import Baseline
-from fencepost.gate.inference.baseline_process import Blocked
+from fencepost.gate.inference.baseline_process import Waiting
 from fencepost.gate.inference.lock_model import Lock, example_calls, waiting_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import LOCKED, Call, Raised
@@ -49,7 +49,7 @@ def find_lock(target: Target, baseline: Baseline) -> Lock | None:
         return None
     # PostgreSQL ends a wait only because of the lock timeout that Fencepost has set.
     has_timed_out = lock.refused == LOCKED and target.storage.kind is ServerKind.POSTGRES
-    if has_timed_out or isinstance(lock.refused, Blocked):
+    if has_timed_out or isinstance(lock.refused, Waiting):
         raise waiting_error(target, lock.acquire)
     return lock
 
@@ -143,7 +143,7 @@ class _Candidate:
 def _says_no(result: object) -> bool:
     if isinstance(result, tuple) and result:  # a row, or a flag and a detail
         return result[0] is False
-    return isinstance(result, Raised | Blocked) or not result
+    return isinstance(result, Raised | Waiting) or not result
 
 
 def _are_alike(while_held: object, while_free: object) -> bool:

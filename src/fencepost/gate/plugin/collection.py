@@ -19,7 +19,7 @@ from fencepost.base.notices import Notice
 from fencepost.gate.plugin.known import is_known, known_name
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages
-from fencepost.gate.report.outcomes import UNJUDGED, Outcome
+from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.presentation import outcome_text
 from fencepost.gate.report.verdict import passes
 from fencepost.gate.results import Check, Result, Status
@@ -93,7 +93,7 @@ class TargetFile(pytest.File):
             return replace(result, status=Status.KNOWN)
         return result
 
-    def make_outcome(self, test_id: str, check: Check, result: Result) -> Outcome:
+    def make_outcome(self, test_id: str, check: Check, result: Result) -> CheckOutcome:
         """Add to a result what the reports need to know about this file."""
         arguments = list(self.settings.arguments_to_repeat)
         if self._exercise:
@@ -101,7 +101,7 @@ class TargetFile(pytest.File):
         technique = self._techniques.get(check.technique)
         summary = technique.summary if technique else ""
         name = known_name(self.path, check.technique, result, self.settings.project)
-        outcome = Outcome(test_id, check, result, self.label, arguments, summary, known_name=name)
+        outcome = CheckOutcome(test_id, check, result, self.label, arguments, summary, known_name=name)
         return self.settings.acceptance.judge(outcome, self.path, accept_all=self.settings.accept)
 
     def _take_runner(self) -> Runner:
@@ -125,7 +125,7 @@ class CheckItem(pytest.Item):
     ``runtest`` later only passes the outcome on to pytest.
     """
 
-    outcome: Outcome
+    outcome: CheckOutcome
     """Set by ``execute``."""
 
     def __init__(self, *, file: TargetFile, check: Check, result: Result | None = None, **keywords: Any) -> None:

@@ -24,7 +24,7 @@ from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.issue import issue_lines
 from fencepost.gate.report.log import NoticeLog
-from fencepost.gate.report.outcomes import UNJUDGED, Outcome, path_of
+from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown, unreached_operations
@@ -53,7 +53,7 @@ class GatePlugin:
         self._files: list[TargetFile] = []
         self._initial_sources: dict[Path, bytes] = {}
         self._pending: dict[str, CheckItem] = {}  # the selected checks that have no outcome yet, by test id
-        self._outcomes: list[Outcome] = []
+        self._outcomes: list[CheckOutcome] = []
         self._may_omit_checks = settings.is_filtered
         self._was_aborted = False
         self._errors: list[str] = []

@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Result, Status
 
 
@@ -22,12 +22,12 @@ def known_name(path: Path, technique: str, result: Result, project: str) -> str:
     return f"{os.path.relpath(path, project)}::{_narrowest_scope(technique, result)}"
 
 
-def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[Outcome]) -> list[str]:
+def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[CheckOutcome]) -> list[str]:
     """Return the known failures that did not occur, although all checks of their files have run."""
     return [name for name in sorted(known) if _passes(name, outcomes)]
 
 
-def names_to_pin(outcomes: Iterable[Outcome]) -> list[str]:
+def names_to_pin(outcomes: Iterable[CheckOutcome]) -> list[str]:
     """Return the names of these failures for ``[tool.fencepost.known]``."""
     return sorted(
         {outcome.known_name for outcome in outcomes if _can_be_known(outcome.result) and not outcome.is_accepted}
@@ -43,7 +43,7 @@ def _narrowest_scope(technique: str, result: Result) -> str:
     return f"{technique}:{framework.lower()}" if framework else technique
 
 
-def _passes(name: str, outcomes: Sequence[Outcome]) -> bool:
+def _passes(name: str, outcomes: Sequence[CheckOutcome]) -> bool:
     file_outcomes = [outcome for outcome in outcomes if _matches_file(name, outcome.path)]
     if not file_outcomes:
         return False  # the file was not part of this run

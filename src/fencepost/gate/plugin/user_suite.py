@@ -17,7 +17,7 @@ from fencepost.base.text import one_line
 from fencepost.findings.paths import relative_path
 from fencepost.gate.report import messages
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.presentation import outcome_text
 from fencepost.gate.report.verdict import passes
 from fencepost.gate.results import Check, Status, random_seed
@@ -41,7 +41,9 @@ def make_test(
     @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.part}")
     def test(check: Check, pytestconfig: pytest.Config) -> None:
         check = replace(check, seed=chosen_seed, effort=effort)
-        outcome = Outcome(f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments)
+        outcome = CheckOutcome(
+            f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments
+        )
         _report_to_pytest(acceptance.judge(outcome, file), verbose=pytestconfig.get_verbosity() > 0)
 
     return test
@@ -59,7 +61,7 @@ def _import_path_of_tests(file: Path) -> str:
     return os.pathsep.join(filter(None, [*added, os.environ.get("PYTHONPATH")]))
 
 
-def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
+def _report_to_pytest(outcome: CheckOutcome, *, verbose: bool) -> None:
     """Fail or skip the current test, or return if the check passed."""
     __tracebackhide__ = True  # pytest then attributes a skip to the test
     result = outcome.result

@@ -9,7 +9,7 @@ from fencepost.findings.accepted import FILE_NAME, AcceptedGateFinding, Key, rea
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import find_pyproject
 from fencepost.gate.report.keys import covers, key_of, with_general_kinds
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Status
 from fencepost.gate.settings import RunSettings
 
@@ -28,7 +28,7 @@ class Acceptance:
         keys = tuple(key for entry in self._entries_of(file) for key in _accepted_keys(entry))
         return replace(settings, accepted=keys, project=str(self._project))
 
-    def judge(self, outcome: Outcome, file: Path, *, accept_all: bool = False) -> Outcome:
+    def judge(self, outcome: CheckOutcome, file: Path, *, accept_all: bool = False) -> CheckOutcome:
         """Give a failure its key, and make it a known failure if it is accepted."""
         finding = outcome.result.finding
         if finding is None or outcome.result.status not in (Status.FAILED, Status.KNOWN):
@@ -41,11 +41,11 @@ class Acceptance:
             return replace(outcome, is_accepted=True, result=replace(outcome.result, status=Status.KNOWN))
         return outcome
 
-    def stale_entries(self, outcomes: Sequence[Outcome]) -> list[AcceptedGateFinding]:
+    def stale_entries(self, outcomes: Sequence[CheckOutcome]) -> list[AcceptedGateFinding]:
         """Return the entries that were looked for in vain. ``outcomes`` must have all checks of their files."""
         return [entry for entry in self._entries if self._is_stale(entry, outcomes)]
 
-    def update(self, outcomes: Sequence[Outcome], stale: Sequence[AcceptedGateFinding]) -> str:
+    def update(self, outcomes: Sequence[CheckOutcome], stale: Sequence[AcceptedGateFinding]) -> str:
         """Add the newly accepted findings to the file, remove the stale entries, and describe the change."""
         new: list[AcceptedGateFinding] = []
         # An entry should name a check that finds its bug again.
@@ -57,7 +57,7 @@ class Acceptance:
                 new.append(AcceptedGateFinding(key=outcome.key, file=file, check=check.name, effort=check.effort))
         return update_accepted(self.path, stale, new)
 
-    def _is_stale(self, entry: AcceptedGateFinding, outcomes: Sequence[Outcome]) -> bool:
+    def _is_stale(self, entry: AcceptedGateFinding, outcomes: Sequence[CheckOutcome]) -> bool:
         of_file = [outcome for outcome in outcomes if self._name(outcome.path) == entry.file]
         for outcome in of_file:
             if _accepts(entry, outcome) or any(key in outcome.result.passed_over for key in _accepted_keys(entry)):
@@ -78,7 +78,7 @@ def _accepted_keys(entry: AcceptedGateFinding) -> list[Key]:
     return [entry.key] if entry.effort else with_general_kinds(entry.key)
 
 
-def _accepts(entry: AcceptedGateFinding, outcome: Outcome) -> bool:
+def _accepts(entry: AcceptedGateFinding, outcome: CheckOutcome) -> bool:
     # Without a fixed schedule, chance decides whether the history of a bug establishes its kind.
     keys = with_general_kinds(entry.key) if outcome.depends_on_timing else _accepted_keys(entry)
     return outcome.key is not None and any(covers(key, outcome.key) for key in keys)

@@ -10,7 +10,7 @@ from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.report.keys import WORKER_KINDS, merged_kind
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Finding, Reproduction, Status
 
 # A known failure comes last, because it is the only status that never fails a run.
@@ -26,9 +26,9 @@ class Group:
     """The outcomes that show the same bug, or the same error."""
 
     cause: Hashable
-    best: Outcome
+    best: CheckOutcome
     """The outcome to show. It has the worst status of the group, so a warning or a known failure hides nothing."""
-    others: Sequence[Outcome] = ()
+    others: Sequence[CheckOutcome] = ()
 
     @property
     def status(self) -> Status:
@@ -40,7 +40,7 @@ class Group:
         return self.best.result.finding
 
 
-def group_problems(outcomes: Iterable[Outcome]) -> list[Group]:
+def group_problems(outcomes: Iterable[CheckOutcome]) -> list[Group]:
     """Group the outcomes with a finding or an error, and sort the groups by status, severity and trigger."""
     problems = sorted((outcome for outcome in outcomes if outcome.result.status.is_problem), key=_preference)
     specific_causes: dict[Hashable, Hashable] = {}
@@ -49,7 +49,7 @@ def group_problems(outcomes: Iterable[Outcome]) -> list[Group]:
         if finding and not finding.framework and finding.diagnostic.location and not finding.diagnostic.kind.is_general:
             specific_causes.setdefault(_circumstances(outcome, finding.diagnostic), _cause(outcome))
 
-    members: dict[Hashable, list[Outcome]] = {}
+    members: dict[Hashable, list[CheckOutcome]] = {}
     for outcome in problems:
         cause = _cause(outcome)
         finding = outcome.result.finding
@@ -66,7 +66,7 @@ def count_groups(groups: Sequence[Group]) -> str:
     return ", ".join(counted(statuses.count(status), _NOUNS[status]) for status in _STATUS_ORDER if status in statuses)
 
 
-def _cause(outcome: Outcome) -> Hashable:
+def _cause(outcome: CheckOutcome) -> Hashable:
     """Return a key that is equal for outcomes with the same cause."""
     result = outcome.result
     if not result.finding:
@@ -83,7 +83,7 @@ def _cause(outcome: Outcome) -> Hashable:
     return outcome.file, diagnostic.kind, diagnostic.trigger, tuple(result.finding.clauses) or technique
 
 
-def _circumstances(outcome: Outcome, diagnostic: Diagnostic) -> Hashable:
+def _circumstances(outcome: CheckOutcome, diagnostic: Diagnostic) -> Hashable:
     """Return what a finding of a general kind must share with one of a specific kind to count as the same bug."""
     return outcome.file, _function(diagnostic), diagnostic.trigger
 
@@ -93,7 +93,7 @@ def _function(diagnostic: Diagnostic) -> tuple[str, str] | None:
     return (location.path, location.function) if location else None
 
 
-def _preference(outcome: Outcome) -> _SortKey:
+def _preference(outcome: CheckOutcome) -> _SortKey:
     """Return a sort key that puts the most useful outcome of a group first."""
     status = _STATUS_ORDER.index(outcome.result.status)
     finding = outcome.result.finding

@@ -10,7 +10,7 @@ from pathlib import Path
 from fencepost.base.text import markdown_code, markdown_text
 from fencepost.findings import styles
 from fencepost.findings.layout import Remark, diagnostic_lines
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.presentation import reproduction_caveat
 from fencepost.gate.report.run import Run
 from fencepost.gate.results import Finding, Status
@@ -25,7 +25,7 @@ def issue_lines(run: Run) -> list[str]:
     return lines
 
 
-def _format_issue(outcome: Outcome, finding: Finding) -> list[str]:
+def _format_issue(outcome: CheckOutcome, finding: Finding) -> list[str]:
     """Leave out whatever refers to Fencepost's commands or to the check file, since the reader has neither."""
     diagnostic = finding.diagnostic
     remarks = [Remark("note", note) for note in diagnostic.notes]

@@ -15,7 +15,7 @@ UNJUDGED = "unjudged"
 
 
 @dataclass(frozen=True)
-class Outcome:
+class CheckOutcome:
     """A check of a particular file, and its result."""
 
     test_id: str

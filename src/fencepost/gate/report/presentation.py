@@ -13,7 +13,7 @@ from fencepost.findings.kinds import Trigger
 from fencepost.findings.layout import Level, Remark, diagnostic_lines, error_lines, heading_lines, help_remark
 from fencepost.findings.paths import relative_path
 from fencepost.gate.report.grouping import Group
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.results import Finding, Reproduction, Status
 
@@ -86,7 +86,7 @@ def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bo
     return [*lines, *_rerun_lines(group.best), *_acceptance_lines(group.best, width)]
 
 
-def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = False) -> str:
+def outcome_text(outcome: CheckOutcome, *, strict: bool = False, verbose: bool = False) -> str:
     """Return the message of a test that stands for a single check. Only ``verbose`` includes the reproducer."""
     finding = outcome.result.finding
     if not finding:
@@ -156,7 +156,7 @@ def _other_finders(group: Group) -> list[str]:
     return finders
 
 
-def _error_with_details(outcome: Outcome, width: int | None = None) -> list[Text]:
+def _error_with_details(outcome: CheckOutcome, width: int | None = None) -> list[Text]:
     result = outcome.result
     lines = error_lines(result.message, width)
     if outcome.is_unjudged and outcome.path.name not in result.message:  # no command follows that would name the file
@@ -176,7 +176,7 @@ def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: i
     return lines
 
 
-def _acceptance_lines(outcome: Outcome, width: int | None = None) -> list[Text]:
+def _acceptance_lines(outcome: CheckOutcome, width: int | None = None) -> list[Text]:
     """Return how to accept a bug, or a weakness of a framework. The line to copy is never wrapped."""
     finding = outcome.result.finding
     if outcome.key and outcome.result.status is Status.FAILED:
@@ -188,6 +188,6 @@ def _acceptance_lines(outcome: Outcome, width: int | None = None) -> list[Text]:
     return [*Remark("accept", advice).lines(width), *map(Text, indented([entry]))]
 
 
-def _rerun_lines(outcome: Outcome) -> list[Text]:
+def _rerun_lines(outcome: CheckOutcome) -> list[Text]:
     """Return the command that repeats a check. It is never wrapped, so that it can be copied."""
     return [] if outcome.is_unjudged else Remark("reproduce", outcome.rerun_command).lines()

@@ -7,7 +7,7 @@ from fencepost.base.text import counted, one_line
 from fencepost.findings.display import Progress
 from fencepost.findings.layout import describe_location
 from fencepost.gate.report.grouping import count_groups, group_problems
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Status
 
 SECONDS_PER_MINUTE = 60
@@ -23,7 +23,7 @@ def loading_progress(elapsed_s: float) -> Progress:
 
 
 def gate_progress(
-    outcomes: Collection[Outcome], remaining: int, elapsed_s: float, *, loading_s: float, jobs: int
+    outcomes: Collection[CheckOutcome], remaining: int, elapsed_s: float, *, loading_s: float, jobs: int
 ) -> Progress:
     """Return the progress of the checks, of which ``jobs`` run at a time. ``elapsed_s`` includes ``loading_s``."""
     total = len(outcomes) + remaining
@@ -47,12 +47,12 @@ def _minutes_left(finished: int, remaining: int, checking_s: float, jobs: int) -
     return int(remaining * checking_s / started / SECONDS_PER_MINUTE)
 
 
-def chaos_progress(outcomes: Collection[Outcome], left_s: float, total_s: float) -> Progress:
+def chaos_progress(outcomes: Collection[CheckOutcome], left_s: float, total_s: float) -> Progress:
     text = f"{counted(len(outcomes), 'check')}, about {left_s:.0f} s left"
     return _with_findings(text, 1 - left_s / total_s, outcomes)
 
 
-def _with_findings(text: str, fraction: float, outcomes: Collection[Outcome]) -> Progress:
+def _with_findings(text: str, fraction: float, outcomes: Collection[CheckOutcome]) -> Progress:
     groups = group_problems(outcomes)
     headlines = {}
     for group in groups:

@@ -9,7 +9,7 @@ from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile, free_path, read_origins
 from fencepost.gate.report.grouping import Group
 from fencepost.gate.report.keys import key_of
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 
 PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a check file named test_*.py
 
@@ -36,13 +36,13 @@ def reproducer_files(groups: Iterable[Group], directory: Path, kept: Collection[
     return files
 
 
-def kept_reproducers(outcomes: Sequence[Outcome], directory: Path) -> set[Path]:
+def kept_reproducers(outcomes: Sequence[CheckOutcome], directory: Path) -> set[Path]:
     """Return the reproducers of earlier runs whose bugs this run has neither looked for nor found."""
     origins = read_origins(directory, PREFIX)
     return {path for path, origin in origins.items() if not any(_supersedes(each, origin) for each in outcomes)}
 
 
-def _supersedes(outcome: Outcome, origin: str) -> bool:
+def _supersedes(outcome: CheckOutcome, origin: str) -> bool:
     try:
         old = _Origin(*json.loads(origin))
     except (ValueError, TypeError):  # release 0.7 recorded no origin
@@ -56,7 +56,7 @@ def _supersedes(outcome: Outcome, origin: str) -> bool:
     return repeats_check and outcome.result.is_complete
 
 
-def _origin_of(outcome: Outcome) -> _Origin:
+def _origin_of(outcome: CheckOutcome) -> _Origin:
     finding = outcome.result.finding
     bug = " ".join(key_of(finding.diagnostic, outcome.check, Path.cwd())) if finding else ""
     return _Origin(relative_path(outcome.path.absolute()), outcome.check.name, outcome.check.effort, bug)

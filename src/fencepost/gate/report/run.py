@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files
 from fencepost.gate.report.table import Row, tabulate
 from fencepost.gate.results import Check, Verdict
@@ -19,7 +19,7 @@ class Run:
     """A run of ``fencepost gate`` or ``fencepost chaos``."""
 
     verdict: Verdict
-    outcomes: Sequence[Outcome]
+    outcomes: Sequence[CheckOutcome]
     directory: Path
     """The results directory."""
     seed: int

@@ -7,7 +7,7 @@ from itertools import combinations_with_replacement
 
 from fencepost.base.text import counted, listed
 from fencepost.gate.explored import ExploredGroup, ExploredRace, Workload, by_workload, is_pair
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Check, Status, Verdict
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
 
@@ -45,7 +45,7 @@ class Row:
     stopped_at_accepted: int = 0
     """The number of checks that ended at an accepted finding, and so may have missed others."""
 
-    def add(self, outcome: Outcome) -> None:
+    def add(self, outcome: CheckOutcome) -> None:
         result = outcome.result
         self.worst_status = Status.worst([self.worst_status, result.status])
         self.checks += 1
@@ -129,7 +129,7 @@ class Row:
         return [f"skipped {', '.join(parts)} ({reason})" for reason, parts in self.skipped.items()]
 
 
-def tabulate(outcomes: Iterable[Outcome], unfinished: Iterable[tuple[str, Check]] = ()) -> list[Row]:
+def tabulate(outcomes: Iterable[CheckOutcome], unfinished: Iterable[tuple[str, Check]] = ()) -> list[Row]:
     """Return the rows, in the order of their first outcomes. A technique without any outcome has no row."""
     rows: dict[tuple[str, str], Row] = {}
     for outcome in outcomes:

@@ -9,7 +9,7 @@ record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
 from collections.abc import Sequence
 
 from fencepost.gate.report import messages
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Result, Status, Verdict
 from fencepost.gate.stats import SCENARIOS
 
@@ -34,7 +34,7 @@ def passes(status: Status, *, strict: bool) -> bool:
     return best_verdict(status, strict=strict) is Verdict.VALID
 
 
-def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> Verdict:
+def decide(outcomes: Sequence[CheckOutcome], *, is_finished: bool, strict: bool) -> Verdict:
     """Return the verdict on a run. It is ``VALID`` only if the run finished, and tested and passed each file."""
     verdicts = {best_verdict(outcome.result.status, strict=strict) for outcome in outcomes}
     if Verdict.INVALID in verdicts:
@@ -44,7 +44,7 @@ def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> V
     return Verdict.VALID
 
 
-def explain_unknown(outcomes: Sequence[Outcome]) -> list[str]:
+def explain_unknown(outcomes: Sequence[CheckOutcome]) -> list[str]:
     """Return the reasons why a finished run is ``UNKNOWN``. There are none if a check has reported its own."""
     if not outcomes:
         return [messages.NO_CHECK_SELECTED]
@@ -55,17 +55,17 @@ def explain_unknown(outcomes: Sequence[Outcome]) -> list[str]:
     return [f"{file}: {messages.NOTHING_TESTED}" for file in _untested_files(outcomes)]
 
 
-def _untested_files(outcomes: Sequence[Outcome]) -> list[str]:
+def _untested_files(outcomes: Sequence[CheckOutcome]) -> list[str]:
     tested = {outcome.file for outcome in outcomes if _has_tested(outcome)}
     return sorted({outcome.file for outcome in outcomes} - tested)
 
 
-def _has_tested(outcome: Outcome) -> bool:
+def _has_tested(outcome: CheckOutcome) -> bool:
     # A check that stops at a finding may not have counted anything yet.
     return outcome.result.stats.tried_anything or outcome.result.status in (Status.WARNING, Status.KNOWN)
 
 
-def explain_blind_spots(outcomes: Sequence[Outcome], *, strict: bool = False) -> str | None:
+def explain_blind_spots(outcomes: Sequence[CheckOutcome], *, strict: bool = False) -> str | None:
     """Explain why a file cannot be called valid although none of its checks failed.
 
     Return None if the file has no blind spot, or if a check did fail. All outcomes must belong to the same file.
@@ -84,7 +84,7 @@ def explain_blind_spots(outcomes: Sequence[Outcome], *, strict: bool = False) ->
     return None
 
 
-def unreached_operations(outcomes: Sequence[Outcome]) -> list[str]:
+def unreached_operations(outcomes: Sequence[CheckOutcome]) -> list[str]:
     """Return each operation for which a check has found no scenario, and no other check of the file has had one."""
     operations = {outcome.check.part for outcome in outcomes if outcome.result.is_unreached}
     for outcome in outcomes:
@@ -105,7 +105,7 @@ def _untested_writers(results: Sequence[Result]) -> list[str]:
     return sorted(writers)
 
 
-def _explain_untested(writer: str, outcomes: Sequence[Outcome]) -> str:
+def _explain_untested(writer: str, outcomes: Sequence[CheckOutcome]) -> str:
     reasons = {
         f"{outcome.check.technique}: {_why_nothing_was_injected(outcome.result)}"
         for outcome in outcomes

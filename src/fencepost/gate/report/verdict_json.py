@@ -12,7 +12,7 @@ from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import relative_path
 from fencepost.gate.explored import ExploredGroup, Workload, by_workload
-from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
 from fencepost.gate.report.verdict import passes
@@ -137,7 +137,7 @@ def _encode_races(workload: Workload, group: ExploredGroup) -> JsonObject:
     }
 
 
-def _encode_failure(outcome: Outcome) -> JsonObject:
+def _encode_failure(outcome: CheckOutcome) -> JsonObject:
     result = outcome.result
     return {
         "test": outcome.test_id,

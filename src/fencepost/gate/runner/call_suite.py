@@ -27,7 +27,7 @@ from fencepost.gate.runner.child import Hang
 from fencepost.gate.runner.confirmation import Confirmer
 from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
-from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.gate.runner.supervisor import Exit, Stalled, Supervisor, TimeLimits
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.module_state import Variable
@@ -212,7 +212,7 @@ class CallSuite(Suite):
 
     def _supervise(
         self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
-    ) -> CheckReport | Hang | Exit | Killed:
+    ) -> CheckReport | Hang | Exit | Stalled:
         def run_on_solution(context: CheckContext) -> None:
             if check.solution and isinstance(context.target, Exercise):
                 context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
@@ -227,13 +227,13 @@ class CallSuite(Suite):
             may_reuse_handles=self._may_reuse_handles,
             may_use_threads=self._may_use_threads,
         )
-        limits = Limits(stall_s=check.limit_s, call_s=check.patience_s)
+        limits = TimeLimits(stall_s=check.limit_s, call_s=check.patience_s)
         try:
             return self._supervisor.run(job, limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return CheckReport(reporting_failed(error, check, self._target.name))
 
-    def _report_of(self, ending: CheckReport | Hang | Exit | Killed, check: Check) -> CheckReport:
+    def _report_of(self, ending: CheckReport | Hang | Exit | Stalled, check: Check) -> CheckReport:
         match ending:
             case CheckReport():
                 return ending
@@ -242,7 +242,7 @@ class CallSuite(Suite):
                 return CheckReport(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
             case Exit(activity):
                 return CheckReport(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
-            case Killed(seconds):
+            case Stalled(seconds):
                 return CheckReport(endings.killed_at_limit(seconds))
 
 

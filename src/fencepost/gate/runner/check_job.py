@@ -12,7 +12,7 @@ from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
 from fencepost.gate.diagnosis.diagnose import as_reported, diagnose
 from fencepost.gate.engine.activity import Activity
-from fencepost.gate.engine.context import CheckContext, Coverage
+from fencepost.gate.engine.context import CheckContext, CheckCoverage
 from fencepost.gate.engine.effect_oracle import UNCOMPARED
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import endings
@@ -21,7 +21,7 @@ from fencepost.gate.report.keys import covers, key_of
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.writer import write_reproducer
 from fencepost.gate.results import Check, Result, Status
-from fencepost.gate.runner.child import Hang, Job, Workspace
+from fencepost.gate.runner.child import ChildJob, Hang, Workspace
 from fencepost.gate.runner.simplify import with_fixed_schedule, without_faults
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import Stats
@@ -41,7 +41,7 @@ class CheckReport:
 
 
 @dataclass(kw_only=True)
-class CheckJob(Job[CheckReport]):
+class CheckJob(ChildJob[CheckReport]):
     """Runs one check by calling ``function``. The check can pass only if the function returns."""
 
     function: Callable[[CheckContext], None]
@@ -207,4 +207,4 @@ def _count_uncompared_effects(context: CheckContext) -> None:
 def _with_new_session_and_coverage(context: CheckContext) -> CheckContext:
     """Return a copy of the context for trials that must not count in the report."""
     # ``replace`` resets ``current_session``, an ``init=False`` field. The violation to simplify may be an accepted one.
-    return replace(context, coverage=Coverage(), pass_over=lambda _violation: False)
+    return replace(context, coverage=CheckCoverage(), pass_over=lambda _violation: False)

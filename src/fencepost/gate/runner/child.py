@@ -45,7 +45,7 @@ class Workspace:
             os._exit(0)
 
 
-class Job(Protocol[OutcomeT_co]):
+class ChildJob(Protocol[OutcomeT_co]):
     """Something that runs the code under test, and therefore needs a process of its own."""
 
     def run(self, workspace: Workspace) -> OutcomeT_co:
@@ -56,7 +56,7 @@ class Job(Protocol[OutcomeT_co]):
         return Hang(activity)
 
 
-def run_job(job: Job[object], scratch: Path, activity: ActivityMonitor, pipe: Connection) -> None:
+def run_job(job: ChildJob[object], scratch: Path, activity: ActivityMonitor, pipe: Connection) -> None:
     """Run a job and send its outcome. If the job raises an exception, ``Fork`` sends the exception instead."""
     os.setpgid(0, 0)  # a new process group, which the supervisor can kill as a whole and Ctrl-C does not reach
     confine_to(scratch)

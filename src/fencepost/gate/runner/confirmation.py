@@ -21,9 +21,9 @@ from fencepost.gate.reproducer.self_check import with_self_check
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import CheckReport
-from fencepost.gate.runner.child import Job, Workspace
+from fencepost.gate.runner.child import ChildJob, Workspace
 from fencepost.gate.runner.recorder import RecorderSettings
-from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Limits, Supervisor
+from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Supervisor, TimeLimits
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.program.data_files import DATABASE_NAME
@@ -101,7 +101,7 @@ class Confirmer:
         job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=hang_s)
         stall_s = SETUP_TIMEOUT_S + _run_timeout_s(self._target) + MAX_SLEEP_S + check.patience_s
         try:
-            verdict = self._supervisor.run(job, Limits(stall_s=stall_s, call_s=math.inf))
+            verdict = self._supervisor.run(job, TimeLimits(stall_s=stall_s, call_s=math.inf))
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its reproducer
             notices.post_internal_error(error, f"while running the reproducer of {check.name}")
             return _Verdict(draft.lines, Reproduction.NOT_RUN, f"internal error: {describe_error(error)}")
@@ -123,7 +123,7 @@ def _with_verdict(result: Result, verdict: _Verdict) -> Result:
 
 
 @dataclass(frozen=True)
-class _ConfirmationJob(Job[_Verdict]):
+class _ConfirmationJob(ChildJob[_Verdict]):
     """Runs in a fork, so that neither Black nor the storage of the reproducer leaves a trace in the runner."""
 
     target: Target

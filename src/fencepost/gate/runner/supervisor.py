@@ -11,7 +11,7 @@ from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.hangs import HANG_SIGNAL, heartbeat_count
 from fencepost.gate.engine.stopwatch import Stopwatch
-from fencepost.gate.runner.child import Hang, Job, run_job
+from fencepost.gate.runner.child import ChildJob, Hang, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
 from fencepost.program.processes import signal_process_group
 from fencepost.storage.scratch import scratch_directory
@@ -25,7 +25,7 @@ HANG_REPORT_S = 2.0  # how long a hanging child gets to send its reproducer
 
 
 @dataclass(frozen=True, kw_only=True)
-class Limits:
+class TimeLimits:
     """The time limits of a job. Time in which its processes wait for a CPU does not count."""
 
     stall_s: float
@@ -42,7 +42,7 @@ class Exit:
 
 
 @dataclass(frozen=True)
-class Killed:
+class Stalled:
     """The child was killed, because it made no progress for this long."""
 
     seconds: float
@@ -55,13 +55,13 @@ class Supervisor:
         self._environment = environment
         self._reaper = Reaper()
 
-    def run(self, job: Job[OutcomeT], limits: Limits) -> OutcomeT | Hang | Exit | Killed:
+    def run(self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | Stalled:
         """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
         with scratch_directory() as scratch:
             activity = ActivityMonitor()
             child = Fork(partial(run_job, job, scratch, activity))
             try:
-                return cast("OutcomeT | Hang | Exit | Killed", _watch(child, activity, limits))
+                return cast("OutcomeT | Hang | Exit | Stalled", _watch(child, activity, limits))
             finally:
                 signal_process_group(signal.SIGKILL, child.pid)
                 child.kill()
@@ -73,7 +73,7 @@ class Supervisor:
         self._reaper.kill_all(except_children=self._environment.resources.services)
 
 
-def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
+def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits) -> object:
     """Wait for the child's message, and signal the child if a call hangs."""
     stopwatch = Stopwatch(child.pid)
     elapsed_s = 0.0
@@ -98,4 +98,4 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
             kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)
-    return hang or Killed(limits.stall_s)
+    return hang or Stalled(limits.stall_s)

@@ -16,10 +16,10 @@ from fencepost.gate.report import endings
 from fencepost.gate.report.findings import citations
 from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.results import Check, Finding, Reproduction, Result, Status
-from fencepost.gate.runner.child import Hang, Job, Workspace
+from fencepost.gate.runner.child import ChildJob, Hang, Workspace
 from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
-from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.gate.runner.supervisor import Exit, Stalled, Supervisor, TimeLimits
 from fencepost.gate.stats import Stat, Stats
 from fencepost.gate.workers import checks, messages
 from fencepost.gate.workers.backlog import check_backlog
@@ -52,7 +52,7 @@ JOBS_NOT_RETRIED = Stat(
 
 
 @dataclass(frozen=True)
-class _WorkerJob(Job[OutcomeT | Result]):
+class _WorkerJob(ChildJob[OutcomeT | Result]):
     """Calls a function with the scratch directory. An exception becomes a ``Result``."""
 
     function: Callable[[Path], OutcomeT]
@@ -232,12 +232,12 @@ class WorkerSuite(Suite):
         return confirmation
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
-        limits = Limits(stall_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
+        limits = TimeLimits(stall_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return reporting_failed(error, check, self._target.name)
-        if isinstance(ending, Killed):
+        if isinstance(ending, Stalled):
             return endings.killed_at_limit(ending.seconds)
         if isinstance(ending, Exit | Hang):
             return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)
