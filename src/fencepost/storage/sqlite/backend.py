@@ -20,7 +20,7 @@ from fencepost.storage.sqlite.connections import RoutedConnection, is_open, quer
 from fencepost.storage.sqlite.locks import Lock
 from fencepost.storage.sqlite.responses import Responder, is_busy_error
 from fencepost.storage.sqlite.schema_changes import has_nothing_to_do, schema_version
-from fencepost.storage.sqlite.session import Attempt, ConnectionState
+from fencepost.storage.sqlite.session import Attempt, SqliteSession
 from fencepost.storage.sqlite.statements import Classification, StatementKind, classify, with_literals
 
 
@@ -49,10 +49,10 @@ class SqliteBackend(Backend, CallHandler):
         self.analyzed: AnalyzedFile | None = None
         """The database whose statements conflict by rows. In any other, a commit conflicts with every read."""
         self.leftovers = _Leftovers()
-        self._unpublished: set[ConnectionState] = set()
+        self._unpublished: set[SqliteSession] = set()
         self._responder: Responder | None = None  # for the latest step
         # The garbage collector would end these transactions at a time that no schedule repeats.
-        self._in_transaction: dict[ConnectionState, RoutedConnection] = {}
+        self._in_transaction: dict[SqliteSession, RoutedConnection] = {}
 
     # For the actor
 
@@ -82,13 +82,13 @@ class SqliteBackend(Backend, CallHandler):
         return current_actor() is not None
 
     def is_unfinished(self, cursor: sqlite3.Cursor) -> bool:
-        session: ConnectionState | None = getattr(cursor.connection, "fencepost_session", None)
+        session: SqliteSession | None = getattr(cursor.connection, "fencepost_session", None)
         return session is not None and session.locks.is_unfinished(id(cursor))
 
     def executing(self, call: SqliteCall) -> AbstractContextManager[None]:
         actor = current_actor()
         if actor is None or not is_open(call.connection):
-            earlier: ConnectionState | None = call.connection.fencepost_session
+            earlier: SqliteSession | None = call.connection.fencepost_session
             return earlier.used_by(None) if earlier else contextlib.nullcontext()
         session = _session_of(call.connection, actor)
         statement = classify(call.sql)
@@ -98,7 +98,7 @@ class SqliteBackend(Backend, CallHandler):
 
     @contextlib.contextmanager
     def _scheduled(
-        self, call: SqliteCall, statement: Classification, session: ConnectionState, actor: Actor
+        self, call: SqliteCall, statement: Classification, session: SqliteSession, actor: Actor
     ) -> Iterator[None]:
         if statement.journal_mode:
             with session.used_by(actor):
@@ -121,7 +121,7 @@ class SqliteBackend(Backend, CallHandler):
 
     @contextlib.contextmanager
     def _as_compiled(
-        self, call: SqliteCall, session: ConnectionState, statement: Classification
+        self, call: SqliteCall, session: SqliteSession, statement: Classification
     ) -> Iterator[Classification]:
         """Turn a change of the schema into a ``SCHEMA_READ`` if it has nothing to do."""
         connection = call.connection
@@ -134,14 +134,14 @@ class SqliteBackend(Backend, CallHandler):
         if schema_version(connection) != version:  # the connection has judged by an outdated copy of the schema
             self._note_new_schema(session)
 
-    def _note_new_schema(self, session: ConnectionState) -> None:
+    def _note_new_schema(self, session: SqliteSession) -> None:
         if self.analyzed is not None:
             self.analyzed.analyzer.distrust_catalog()
         session.actor.touch([OPAQUE])
 
     @contextlib.contextmanager
     def _running(
-        self, call: SqliteCall, session: ConnectionState, statement: Classification, text: str
+        self, call: SqliteCall, session: SqliteSession, statement: Classification, text: str
     ) -> Iterator[None]:
         """Follow a statement while it runs. It has a ``text`` if it is a step."""
         connection = call.connection
@@ -182,7 +182,7 @@ class SqliteBackend(Backend, CallHandler):
     @contextlib.contextmanager
     def fetching(self, fetch: Fetch) -> Iterator[None]:
         connection = fetch.connection
-        session: ConnectionState = connection.fencepost_session
+        session: SqliteSession = connection.fencepost_session
         key = id(fetch.cursor)
         actor = current_actor()
         if actor is None or not session.actor.is_controlled or not is_open(connection):
@@ -227,7 +227,7 @@ class SqliteBackend(Backend, CallHandler):
             actor.touch([OPAQUE] if session.is_opaque else [])
             Responder(actor, call, StatementKind.ROLLBACK, effects).succeeded(call)
 
-    def _account_for(self, session: ConnectionState, connection: RoutedConnection) -> None:
+    def _account_for(self, session: SqliteSession, connection: RoutedConnection) -> None:
         if session.locks.held_by_transaction:
             self._in_transaction[session] = connection
         else:
@@ -238,7 +238,7 @@ class SqliteBackend(Backend, CallHandler):
             self._unpublished.discard(session)
             session.actor.touch(session.locks.publish())
 
-    def _effects(self, session: ConnectionState, text: str, kind: StatementKind) -> Effects | None:
+    def _effects(self, session: SqliteSession, text: str, kind: StatementKind) -> Effects | None:
         if not text or self.analyzed is None or self.analyzed.path not in session.locks.files:
             return None
         effects = self.analyzed.analyzer.effects(text)
@@ -246,7 +246,7 @@ class SqliteBackend(Backend, CallHandler):
             self._note_new_schema(session)
         return effects
 
-    def _data(self, session: ConnectionState, effects: Effects | None, attempt: Attempt) -> data.Data:
+    def _data(self, session: SqliteSession, effects: Effects | None, attempt: Attempt) -> data.Data:
         writes = Lock.RESERVED in attempt.locks
         if attempt.kind is StatementKind.SCHEMA_READ:
             return data.schema_of(session.locks.files)
@@ -259,11 +259,11 @@ class SqliteBackend(Backend, CallHandler):
         return data.rows(effects, writes=writes) if session.has_one_database else data.everything(writes=writes)
 
 
-def _session_of(connection: RoutedConnection, actor: Actor) -> ConnectionState:
-    session: ConnectionState | None = connection.fencepost_session
+def _session_of(connection: RoutedConnection, actor: Actor) -> SqliteSession:
+    session: SqliteSession | None = connection.fencepost_session
     if session is None or not session.actor.is_controlled:
         # It starts afresh, so that no footprint depends on an earlier execution.
-        session = connection.fencepost_session = ConnectionState(connection, actor)
+        session = connection.fencepost_session = SqliteSession(connection, actor)
     return session
 
 

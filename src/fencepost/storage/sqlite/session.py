@@ -41,7 +41,7 @@ class Attempt:
     """Whether it may commit by itself."""
 
 
-class ConnectionState:
+class SqliteSession:
     """It holds no reference to its connection, which the garbage collector must be able to close."""
 
     def __init__(self, connection: RoutedConnection, actor: Actor) -> None:

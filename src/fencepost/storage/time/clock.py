@@ -27,7 +27,7 @@ from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import report_blocked
 from fencepost.storage.time.monotonic import MonotonicClocks, advance_loop_time
 from fencepost.storage.time.running_calls import Peers, RunningCalls, has_other_tasks, helpers
-from fencepost.storage.time.sleeps import Company, Sleep, Sleeper
+from fencepost.storage.time.sleeps import Company, Sleeper, SleepPlan
 
 if TYPE_CHECKING:
     import asyncio
@@ -228,7 +228,7 @@ class VirtualClock(Interceptor):
         with contextlib.suppress(AttributeError):  # the methods of uvloop's loop are read-only
             patch_permanently(loop, "call_later", call_later)
 
-    def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> Sleep:
+    def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> SleepPlan:
         report_blocked()  # a call that sleeps is usually about to retry a lock
         actor = current_actor()
         if actor:
@@ -238,7 +238,7 @@ class VirtualClock(Interceptor):
         company = Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
         return sleeper.plan(seconds, call_stack(), company)
 
-    def _sleep(self, sleep: Sleep) -> float:
+    def _sleep(self, sleep: SleepPlan) -> float:
         """Carry out a sleep, and return how far that has moved the monotonic clocks."""
         started = self.now()
         # If all calls wait, as for the lock of a killed process, they must not hold each other up.

@@ -43,7 +43,7 @@ class Company:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Sleep:
+class SleepPlan:
     """What one sleep does."""
 
     virtual_s: float
@@ -66,7 +66,7 @@ class Sleeper:
     _skipped_s: float = 0
     _first_sleep_at: float | None = None
 
-    def plan(self, seconds: float, line: CallStack, company: Company) -> Sleep:
+    def plan(self, seconds: float, line: CallStack, company: Company) -> SleepPlan:
         """Decide on the next sleep."""
         self._sleeps_by_line[line] += 1
         count = self._sleeps_by_line[line]
@@ -81,14 +81,14 @@ class Sleeper:
             real_s = min(seconds, self.longest_s) if count <= MAX_REAL_SLEEPS else 0
         is_alone = not has_rivals and not awaits_helpers
         virtual_s = self._skip(seconds, count, company) if is_alone else seconds
-        return Sleep(virtual_s=virtual_s, real_s=real_s, is_waiting=count > 1, moves_monotonic_clocks=is_alone)
+        return SleepPlan(virtual_s=virtual_s, real_s=real_s, is_waiting=count > 1, moves_monotonic_clocks=is_alone)
 
-    def _wait_for_rivals(self, seconds: float, company: Company) -> Sleep:
+    def _wait_for_rivals(self, seconds: float, company: Company) -> SleepPlan:
         if company.takes_turns or company.rivals is Peers.IDLE:  # a busy machine must not use up the patience
             self._short_sleeps += 1
         short_s = min(seconds, SHORT_SLEEP_S)
         real_s = 0 if company.takes_turns else max(short_s, min(seconds, self.longest_s))
-        return Sleep(virtual_s=short_s, real_s=real_s, is_waiting=True, moves_monotonic_clocks=False)
+        return SleepPlan(virtual_s=short_s, real_s=real_s, is_waiting=True, moves_monotonic_clocks=False)
 
     def _awaits_helpers(self, helpers: Peers) -> bool:
         now = time.monotonic()
