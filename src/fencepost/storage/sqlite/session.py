@@ -42,7 +42,10 @@ class Attempt:
 
 
 class SqliteSession:
-    """It holds no reference to its connection, which the garbage collector must be able to close."""
+    """What the backend knows about one connection.
+
+    A session holds no reference to its connection, which the garbage collector must be able to close.
+    """
 
     def __init__(self, connection: RoutedConnection, actor: Actor) -> None:
         self.actor = actor
