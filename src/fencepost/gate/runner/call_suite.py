@@ -27,7 +27,7 @@ from fencepost.gate.runner.child import Hang
 from fencepost.gate.runner.confirmation import Confirmer
 from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
-from fencepost.gate.runner.supervisor import Exit, Stalled, Supervisor, TimeLimits
+from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, TimeLimits
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.module_state import Variable
@@ -212,7 +212,7 @@ class CallSuite(Suite):
 
     def _supervise(
         self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
-    ) -> CheckReport | Hang | Exit | Stalled:
+    ) -> CheckReport | Hang | Exit | StalledChild:
         def run_on_solution(context: CheckContext) -> None:
             if check.solution and isinstance(context.target, Exercise):
                 context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
@@ -233,7 +233,7 @@ class CallSuite(Suite):
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return CheckReport(reporting_failed(error, check, self._target.name))
 
-    def _report_of(self, ending: CheckReport | Hang | Exit | Stalled, check: Check) -> CheckReport:
+    def _report_of(self, ending: CheckReport | Hang | Exit | StalledChild, check: Check) -> CheckReport:
         match ending:
             case CheckReport():
                 return ending
@@ -242,7 +242,7 @@ class CallSuite(Suite):
                 return CheckReport(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
             case Exit(activity):
                 return CheckReport(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
-            case Stalled(seconds):
+            case StalledChild(seconds):
                 return CheckReport(endings.killed_at_limit(seconds))
 
 

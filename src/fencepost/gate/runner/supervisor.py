@@ -42,7 +42,7 @@ class Exit:
 
 
 @dataclass(frozen=True)
-class Stalled:
+class StalledChild:
     """The child was killed, because it made no progress for this long."""
 
     seconds: float
@@ -55,13 +55,13 @@ class Supervisor:
         self._environment = environment
         self._reaper = Reaper()
 
-    def run(self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | Stalled:
+    def run(self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | StalledChild:
         """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
         with scratch_directory() as scratch:
             activity = ActivityMonitor()
             child = Fork(partial(run_job, job, scratch, activity))
             try:
-                return cast("OutcomeT | Hang | Exit | Stalled", _watch(child, activity, limits))
+                return cast("OutcomeT | Hang | Exit | StalledChild", _watch(child, activity, limits))
             finally:
                 signal_process_group(signal.SIGKILL, child.pid)
                 child.kill()
@@ -98,4 +98,4 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits) -> object:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
             kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)
-    return hang or Stalled(limits.stall_s)
+    return hang or StalledChild(limits.stall_s)

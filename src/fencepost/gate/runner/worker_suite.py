@@ -19,7 +19,7 @@ from fencepost.gate.results import Check, Finding, Reproduction, Result, Status
 from fencepost.gate.runner.child import ChildJob, Hang, Workspace
 from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
-from fencepost.gate.runner.supervisor import Exit, Stalled, Supervisor, TimeLimits
+from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, TimeLimits
 from fencepost.gate.stats import Stat, Stats
 from fencepost.gate.workers import checks, messages
 from fencepost.gate.workers.backlog import check_backlog
@@ -237,7 +237,7 @@ class WorkerSuite(Suite):
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return reporting_failed(error, check, self._target.name)
-        if isinstance(ending, Stalled):
+        if isinstance(ending, StalledChild):
             return endings.killed_at_limit(ending.seconds)
         if isinstance(ending, Exit | Hang):
             return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)

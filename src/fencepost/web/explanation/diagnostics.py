@@ -8,8 +8,7 @@ from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.locations import location_of
 from fencepost.races.anomalies import Conclusion, conclude
-from fencepost.races.oracle import ExecutionVerdict as Verdict
-from fencepost.races.oracle import Problem
+from fencepost.races.oracle import ExecutionVerdict, Problem
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
@@ -78,10 +77,10 @@ def conclude_race(
         tables = statement.effects.tables
         return bool(tables & relevant) if relevant else tables.isdisjoint(SESSION_TABLES)
 
-    verdict = Verdict(Problem.NOT_SERIALIZABLE)
+    verdict = ExecutionVerdict(Problem.NOT_SERIALIZABLE)
     refused = [each for each in run.statements if each.response.refusal and matters(each)]
     if harm and harm.symptom is Symptom.SERVER_ERROR and refused and (reason := refused[-1].response.refusal):
-        verdict = Verdict(Problem.FORBIDDEN_REFUSAL, refused[-1].actor, {refused[-1].actor: reason})
+        verdict = ExecutionVerdict(Problem.FORBIDDEN_REFUSAL, refused[-1].actor, {refused[-1].actor: reason})
     orders = [each.observation for each in serial]
     return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
 
