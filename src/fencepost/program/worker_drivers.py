@@ -5,6 +5,7 @@ has not acted on the change. A statement that raises has no failpoint.
 """
 
 import contextlib
+import importlib
 import os
 import re
 import select
@@ -23,7 +24,6 @@ from fencepost.program.socket_patch import Packet, discard_result, intercept_pac
 from fencepost.program.sqlite_patch import patch_sqlite
 from fencepost.program.statement_labels import TransactionLabels, is_subscription, statement_label
 from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
-from fencepost.program.worker_proxy import failpoints_in_postgres
 
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
 FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks
@@ -150,7 +150,10 @@ def reporting_sqlite_connection(
 
 def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
     """Only for reproducers from earlier releases. This covers all drivers."""
-    return failpoints_in_postgres(board)
+    # With an import statement, the standalone reproducer of every worker would embed the PostgreSQL proxy.
+    worker_proxy = importlib.import_module("fencepost.program.worker_proxy")
+    failpoints: AbstractContextManager[None] = worker_proxy.failpoints_in_postgres(board)
+    return failpoints
 
 
 def failpoints_in_asyncpg(_board: Board) -> AbstractContextManager[None]:
