@@ -161,7 +161,7 @@ class Finding:
     self_checking: list[str] = field(default_factory=list)
     """``Result.reproducer``, with an exit status that says whether it has shown the bug. Empty if that has one."""
     script: list[str] = field(default_factory=list)
-    """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it needs no tool pasted in."""
+    """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it is standalone already."""
     state: list[StateRow] = field(default_factory=list)
     files: dict[str, bytes] = field(default_factory=dict)
     """The contents of the storage, by relative path, if they are the evidence."""

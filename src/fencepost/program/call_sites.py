@@ -28,6 +28,9 @@ PLUMBING = frozenset(
 SHIPPED_PROGRAMS = frozenset({"fencepost.client", "fencepost.worker", "fencepost.worker_postgres"})
 """These are code under test, although they are installed as a part of Fencepost."""
 
+EMBEDDED_PACKAGE = "embedded_fencepost"
+"""The name under which a standalone reproducer imports its copies of Fencepost's modules."""
+
 AWAITABLE_ATTRIBUTES = (("cr_frame", "cr_await"), ("gi_frame", "gi_yieldfrom"), ("ag_frame", "ag_await"))
 ASYNC_GENERATOR_STEPS = ("async_generator_asend", "async_generator_athrow")
 

@@ -1,4 +1,4 @@
-"""Tells Linux from macOS. The modules ``host_*`` are the part of ``fencepost.base.host`` that reproducers need, too."""
+"""Tells Linux from macOS. The modules ``host_*`` are the part of ``base.host`` that reproducers need, too."""
 
 import os
 

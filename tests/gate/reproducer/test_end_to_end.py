@@ -178,9 +178,10 @@ def assert_reproduces(tmp_path_factory):
         assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
         empty_servers()
         source = "\n".join(standalone(result.reproducer)).replace(str(REPRODUCER_PORT), str(redis.url.port))
-        assert not re.search(r"(from|import) fencepost|fencepost\.", source)
-        process = subprocess.run(  # noqa: S603 - our own program
-            [sys.executable, "-I", "-c", source],
+        assert not re.search(r"(from|import) fencepost|\bfencepost\.", source)
+        process = subprocess.run(
+            [sys.executable, "-I", "-"],
+            input=source,  # with the PostgreSQL proxy, it is too long for an argument
             env=os.environ | variables_for(postgres.url) | {"TMPDIR": str(tmp_path_factory.mktemp("reproducer"))},
             capture_output=True,
             text=True,

@@ -1,5 +1,7 @@
 """Each technique finds the bug that is planted for it, and nothing in a correct target."""
 
+import re
+
 import pytest
 
 from fencepost.gate.reproducer.standalone import standalone
@@ -96,7 +98,7 @@ def test_a_technique_finds_its_bug(technique, tmp_path):
     results = list(run_technique(write_check_file(tmp_path, INBOX + BUGS[technique]), technique))
     failures = [result for result in results if result.status is Status.FAILED]
     assert failures
-    assert "fencepost" not in "".join(standalone(failures[0].reproducer))
+    assert not re.search(r"(from|import) fencepost|\bfencepost\.", "\n".join(standalone(failures[0].reproducer)))
 
 
 @pytest.mark.parametrize("technique", TECHNIQUES)

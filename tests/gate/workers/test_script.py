@@ -72,7 +72,7 @@ def test_a_reproducer_uses_only_an_empty_database_that_is_given_to_it(other_redi
 @pytest.mark.slow
 def test_the_guard_is_active_while_a_reproducer_is_confirmed(other_redis, tmp_path):
     only_in_reproducer = (
-        "if did.__module__ == 'sitecustomize':\n"
+        "if 'embedded' in did.__module__:\n"
         f"    __import__('redis').Redis('127.0.0.1', {other_redis.url.port}).set('touched', 1)\n"
     )
     finding = finding_of(tmp_path, SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer, KILL_AFTER_JOB)
@@ -154,7 +154,7 @@ def test_only_the_outcome_of_the_finding_confirms_a_reproducer(symptom, completi
 
 @pytest.mark.slow
 def test_a_reproducer_that_did_not_show_the_bug_is_not_hidden_by_a_similar_one(tmp_path):
-    only_in_reproducer = "if did.__module__ == 'sitecustomize':\n    put = lambda job: sys.exit('no queue')\n"
+    only_in_reproducer = "if 'embedded' in did.__module__:\n    put = lambda job: sys.exit('no queue')\n"
     with runner_for(tmp_path, SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer) as runner:
         first = runner.run(KILL_AFTER_JOB).finding
         second = runner.run(Check("killed", "did b #1")).finding
@@ -206,7 +206,7 @@ def test_a_connection_that_only_the_reproducer_opens_is_reported(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
         only_in_reproducer = (
-            f"if did.__module__ == 'sitecustomize':\n    __import__('socket').create_connection({address}).close()\n"
+            f"if 'embedded' in did.__module__:\n    __import__('socket').create_connection({address}).close()\n"
         )
         source = SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer
         outcome = run_fencepost(tmp_path, source, "gate", f"mine.py::{KILL_AFTER_JOB.name}", "-n", "1")

@@ -33,8 +33,8 @@ if __name__ == "__main__":
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("definition", ["", "class Exchange: pass"], ids=["as it is", "renamed"])
-def test_the_pasted_proxy_counts_the_same_once_the_driver_prepares_a_statement(definition, url):
+@pytest.mark.parametrize("definition", ["", "class Exchange: pass"], ids=["alone", "beside the same name"])
+def test_the_embedded_proxy_counts_the_same_once_the_driver_prepares_a_statement(definition, url):
     program = "\n".join(standalone(COUNTS_STATEMENTS.format(definition=definition).splitlines()))
     assert "import fencepost" not in program
     assert "from fencepost" not in program

@@ -9,5 +9,5 @@ A reproducer is plain Python on the code under test. This package represents sou
 - ``faults`` writes a call with its fault, using the helpers in ``fault_writer``.
 - ``check_file`` supplies the imports and definitions that a program needs, and ``names`` its variables.
 - ``docstring`` says what a program shows. ``fencepost.gate.runner.confirmation`` formats the program, and runs it.
-- ``standalone`` replaces imports from Fencepost by their source.
+- ``standalone`` embeds the modules that a program imports from Fencepost.
 """

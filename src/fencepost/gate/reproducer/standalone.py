@@ -1,141 +1,151 @@
-"""Turn a short reproducer into one that runs without Fencepost, by pasting in the runtime that it imports."""
+"""Turns a short reproducer into a standalone one, which runs where Fencepost is not installed.
+
+A standalone reproducer embeds the text of each module of Fencepost that it imports, directly or not. It writes those
+modules to a temporary directory and imports them from there. So tracebacks show their lines in every version of Python,
+and child processes can import them, too. The copy has its own package name, because the real Fencepost may be in the
+same process: the guard is there while the reproducer of a worker is confirmed.
+
+No ``__init__.py`` is embedded, since that of ``fencepost`` imports much that no tool needs. The directories of the copy
+are namespace packages.
+"""
 
 import ast
 import functools
+import re
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
-from fencepost.findings.formatting import formatted
+from fencepost.base.host import IMPORT_ROOT
 from fencepost.gate.reproducer import public_tools
-from fencepost.gate.reproducer.dependencies import Import, defined_names, is_main_guard, select
-from fencepost.gate.reproducer.imports import packages_of, sorted_imports
-from fencepost.gate.reproducer.lines import paragraphs, parse, unparse
-from fencepost.gate.reproducer.renaming import imported_name, rename, unused_name
-from fencepost.gate.reproducer.runtime_source import RUNTIME_PACKAGE, RuntimeModule, runtime_modules
-from fencepost.gate.target.syntax import names_in
+from fencepost.gate.reproducer.dependencies import is_main_guard
+from fencepost.gate.reproducer.imports import sorted_imports
+from fencepost.gate.reproducer.lines import parse
+from fencepost.program.call_sites import EMBEDDED_PACKAGE
 
-RUNTIME_HEADING = "# You need not read on. The rest is copied from Fencepost, and only injects the fault."
-PROXY_MODULE = f"{RUNTIME_PACKAGE}.postgres_routing"
-"""This module and its imports are long, and needed as a whole. Trimming and formatting them would take seconds."""
-PROXY_PLACEHOLDER = "PROXY_PLACEHOLDER = None"
+TOOLS_PACKAGE = "fencepost.program"
+
+# These match lines, and not syntax, because a reproducer passes code to another interpreter as a string.
+_IMPORT_OF_TOOL = re.compile(rf"^(?P<start> *from )(?P<module>{re.escape(TOOLS_PACKAGE)}\.\w+)", re.MULTILINE)
+_IMPORT_OF_FENCEPOST = re.compile(r"^(?P<start> *from )(?P<module>fencepost\.[\w.]+)", re.MULTILINE)
+
+_EMBEDDING = """\
+# The modules below are copied from Fencepost, and only inject the fault. You need not read them.
+def unpack_{package}(sources):
+    import importlib.util, os, pathlib, sys, tempfile
+
+    if importlib.util.find_spec("{package}"):  # the parent process has unpacked the modules
+        return
+    directory = tempfile.mkdtemp()
+    for name, source in sources.items():
+        path = pathlib.Path(directory, "{package}", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(source.lstrip(), encoding="utf-8")
+    sys.path.append(directory)
+    inherited = os.environ.get("PYTHONPATH")
+    os.environ["PYTHONPATH"] = inherited + os.pathsep + directory if inherited else directory
+
+
+unpack_{package}({{
+{entries}
+}})
+"""
 
 
 def standalone(lines: Sequence[str]) -> list[str]:
-    """Return the reproducer with the source of its tools in place of their imports.
+    """Return the reproducer with the modules of its tools embedded.
 
-    The source follows ``main``, so that the program still starts with the lines that matter. Lines that import no tool
-    are returned as they are, even if they are not Python.
+    The modules and the imports of the tools follow ``main``, so that the program still starts with the lines that
+    matter. Lines that import no tool are returned as they are, even if they are not Python.
     """
-    return list(_standalone(tuple(lines)))
-
-
-@functools.lru_cache  # each report asks for it, and formatting is slow
-def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
     try:
-        tree = parse(lines)
+        statements = parse(lines).body
     except (SyntaxError, ValueError):
-        return lines
-    statements = tree.body if ast.get_docstring(tree) is None else tree.body[1:]
-    header = _sortable_imports(statements)
-    tools = _remove_tools(header)
-    if not tools:
-        return lines
+        return list(lines)
+    imports = [each for each in statements if isinstance(each, ast.ImportFrom) and _tools_in(each)]
+    if not imports:
+        return list(lines)
 
-    proxy, runtime = _runtime_for(tools, statements)
-    _rename_clashes(runtime, statements)
-    pasted = [*(statement for module in proxy for statement in module.statements), *runtime]
-    imports = sorted_imports([*header, *(statement for statement in pasted if isinstance(statement, Import))])
-    definitions = unparse(statement for statement in runtime if not isinstance(statement, Import))
-    if proxy:
-        definitions.insert(0, PROXY_PLACEHOLDER)
-
-    start = header[0].lineno - 1
-    end = header[-1].end_lineno or start
-    if is_main_guard(statements[-1]):
-        guard = statements[-1].lineno - 1
-        body = paragraphs(lines[end:guard], [RUNTIME_HEADING], definitions, lines[guard:])
-    else:  # the tools are used right away, so they must come first
-        body = paragraphs(definitions, lines[end:])
-    program = formatted([*lines[:start], *imports, "", *body])
-    if proxy:
-        position = program.index(PROXY_PLACEHOLDER)
-        program[position : position + 1] = [line for module in proxy for line in ("", *module.definition_lines, "")]
-    return program
+    # A program without a main guard uses its tools right after their imports.
+    position = statements[-1].lineno - 1 if is_main_guard(statements[-1]) else imports[-1].end_lineno
+    before = "\n".join(_without_tools(lines[:position], imports))
+    after = "\n".join([*_direct_imports(imports), "", *lines[position:]])
+    modules = embedded_modules(match["module"] for match in _IMPORT_OF_TOOL.finditer(f"{before}\n{after}"))
+    parts = [
+        _IMPORT_OF_TOOL.sub(_import_from_copy, before),
+        _EMBEDDING.format(package=EMBEDDED_PACKAGE, entries="\n\n".join(map(_entry, modules))),
+        _IMPORT_OF_TOOL.sub(_import_from_copy, after),
+    ]
+    return "\n".join(parts).split("\n")
 
 
-def _runtime_for(tools: dict[str, str], program: Sequence[ast.stmt]) -> tuple[list[RuntimeModule], list[ast.stmt]]:
-    """Return the modules to paste as they are, and the statements to paste from the others."""
-    modules = runtime_modules(tools.values())
-    names = {module.name for module in modules}
-    proxy = runtime_modules([PROXY_MODULE]) if PROXY_MODULE in names else []
-    proxy_statements = [statement for module in proxy for statement in module.statements]
-    if _clashing_names(proxy_statements, program):  # these must be renamed
-        proxy = []
-
-    others = select([statement for module in modules if module not in proxy for statement in module.statements], tools)
-    used = {*tools, *(name for statement in others for name in names_in(statement))}
-    definitions = [statement for statement in proxy_statements if not isinstance(statement, Import)]
-    is_needed = not used.isdisjoint(_names_defined_by(definitions))
-    return proxy if is_needed else [], others
+def embedded_modules(tool_modules: Iterable[str]) -> list[str]:
+    """Return the names of these modules, followed by those of all modules of Fencepost that they need."""
+    modules: list[str] = []
+    pending = list(tool_modules)
+    while pending:
+        module = pending.pop(0)
+        if module not in modules:
+            modules.append(module)
+            pending += _modules_imported_by(module)
+    return modules
 
 
-def _sortable_imports(statements: Iterable[ast.stmt]) -> list[Import]:
-    """Return the leading imports, up to the end of the block with Fencepost's. Later ones must keep their order."""
-    imports: list[Import] = []
-    for statement in statements:
-        if not isinstance(statement, Import):
-            break
-        has_tools = any("fencepost" in packages_of(each) for each in imports)
-        starts_block = has_tools and statement.lineno - 1 != imports[-1].end_lineno
-        if starts_block and "fencepost" not in packages_of(statement):
-            break
-        imports.append(statement)
-    return imports
-
-
-def _remove_tools(imports: Iterable[Import]) -> dict[str, str]:
-    """Remove the tools from these imports. Return their names, each with the runtime module that defines it."""
+def _tools_in(statement: ast.ImportFrom) -> dict[ast.alias, str]:
+    """Return the tools among the imported names, each with the module that provides the tool."""
     tools = {}
-    for statement in imports:
-        if isinstance(statement, ast.ImportFrom):
-            for alias in list(statement.names):
-                if not alias.asname and (module := _module_of_tool(statement.module or "", alias.name)):
-                    tools[alias.name] = module
-                    statement.names.remove(alias)
+    for alias in statement.names:
+        if statement.module == "fencepost" and alias.name in public_tools.__all__:
+            tools[alias] = getattr(public_tools, alias.name).__module__
+        elif statement.module and statement.module.startswith(f"{TOOLS_PACKAGE}."):
+            tools[alias] = statement.module
     return tools
 
 
-def _rename_clashes(runtime: Sequence[ast.stmt], program: Sequence[ast.stmt]) -> None:
-    """Rename whatever the runtime defines under a name that means something else in the program."""
-    taken = _names_defined_by([*runtime, *program])
-    rename(runtime, {name: unused_name(name, taken) for name in _clashing_names(runtime, program)})
+def _without_tools(lines: Sequence[str], imports: Sequence[ast.ImportFrom]) -> list[str]:
+    """Return the lines with a comment in place of the tools in each import. Any other name is still imported."""
+    result = list(lines)
+    for statement in reversed(imports):  # from the end, so that the line numbers of the others stay valid
+        tools = _tools_in(statement)
+        replacement = [f"# Imported below: {', '.join(map(ast.unparse, tools))}"]
+        if others := [alias for alias in statement.names if alias not in tools]:
+            replacement.append(ast.unparse(ast.ImportFrom(statement.module, others, level=0)))
+        result[statement.lineno - 1 : statement.end_lineno] = replacement
+    return result
 
 
-def _clashing_names(runtime: Sequence[ast.stmt], program: Sequence[ast.stmt]) -> set[str]:
-    same_imports = {name for name, _ in _import_origins(runtime) & _import_origins(program)}
-    return (_names_defined_by(runtime) & _names_defined_by(program)) - same_imports
+def _direct_imports(imports: Iterable[ast.ImportFrom]) -> list[str]:
+    """Return the lines that import each tool from its module, and not from ``fencepost`` itself."""
+    return sorted_imports(
+        ast.ImportFrom(module, [alias], level=0)
+        for statement in imports
+        for alias, module in _tools_in(statement).items()
+    )
 
 
-def _names_defined_by(statements: Iterable[ast.stmt]) -> set[str]:
-    return {name for statement in statements for name in defined_names(statement)}
+def _import_from_copy(match: re.Match[str]) -> str:
+    return match["start"] + EMBEDDED_PACKAGE + match["module"].removeprefix("fencepost")
 
 
-def _import_origins(statements: Iterable[ast.stmt]) -> set[tuple[str, str]]:
-    """Return each imported variable, with the dotted name of the object that it is bound to."""
-    origins = set()
-    for statement in statements:
-        if isinstance(statement, ast.ImportFrom):
-            origins |= {(imported_name(alias), f"{statement.module}.{alias.name}") for alias in statement.names}
-        elif isinstance(statement, ast.Import):
-            origins |= {
-                (imported_name(each), each.name if each.asname else imported_name(each)) for each in statement.names
-            }
-    return origins
+def _entry(module: str) -> str:
+    """Return the file name and the text of a module, as an entry of a dict."""
+    path = _path_of(module)
+    source = _IMPORT_OF_FENCEPOST.sub(_import_from_copy, path.read_text(encoding="utf-8"))
+    assert "'''" not in source, f"{module} would end the string that embeds it"
+    return f"\"{path.relative_to(IMPORT_ROOT / 'fencepost')}\": r'''\n{source}''',"
 
 
-def _module_of_tool(imported_from: str, name: str) -> str | None:
-    """Return the runtime module behind ``from ... import name``, or None if the name is not a tool."""
-    if imported_from.startswith(RUNTIME_PACKAGE):
-        return imported_from
-    if imported_from == "fencepost" and name in public_tools.__all__:
-        return str(getattr(public_tools, name).__module__)
-    return None
+@functools.cache  # most findings of a run need the same modules
+def _modules_imported_by(module: str) -> tuple[str, ...]:
+    """Return the modules of Fencepost that a module imports. The module is only parsed, as it may need a driver."""
+    names = []
+    for node in ast.walk(ast.parse(_path_of(module).read_bytes())):
+        if isinstance(node, ast.ImportFrom) and node.module and node.module.startswith("fencepost."):
+            if _path_of(node.module).is_file():
+                names.append(node.module)
+            else:  # a package, so the imported names are its modules
+                names += [f"{node.module}.{alias.name}" for alias in node.names]
+    return tuple(names)
+
+
+def _path_of(module: str) -> Path:
+    return IMPORT_ROOT / f"{module.replace('.', '/')}.py"

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, frames_from
+from fencepost.program.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, current_frames, frames_from
 
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
@@ -81,7 +81,8 @@ def _is_infrastructure(frame: FrameType) -> bool:
     file = frame.f_code.co_filename
     is_generated = file.startswith("<")
     is_entry_point = _package(frame) == "sitecustomize" or os.path.dirname(file).endswith("/bin")
-    return is_generated or is_entry_point or _package(frame) in sys.stdlib_module_names or file.startswith(_FENCEPOST)
+    is_fencepost = file.startswith(_FENCEPOST) or _package(frame) == EMBEDDED_PACKAGE
+    return is_generated or is_entry_point or is_fencepost or _package(frame) in sys.stdlib_module_names
 
 
 def _location(frame: FrameType, line: int) -> str:
