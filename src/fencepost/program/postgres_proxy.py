@@ -5,17 +5,20 @@ Only clients of the same user are admitted, since the server may trust whoever c
 """
 
 import contextlib
+import ctypes
+import functools
+import gc
 import os
 import select
 import shutil
 import socket
+import sys
 import tempfile
 import threading
 import weakref
-from typing import Self
+from typing import Any, Self
 
 from fencepost.program.postgres_address import ServerAddress
-from fencepost.program.postgres_cancel import replace_blocking_cancel
 from fencepost.program.postgres_channel import poll_socket
 from fencepost.program.postgres_relay import ConnectionRelay, ProxyObserver
 from fencepost.program.postgres_session import ProxySession
@@ -23,6 +26,7 @@ from fencepost.program.postgres_sockets import PROXY_SOCKETS, UnpatchedSocket
 
 PROXY_THREAD_NAME = "fencepost proxy"
 MAX_SOCKET_DIRECTORY_BYTES = 69  # the whole path of a Unix socket must fit into 103 on macOS
+CANCELLING_CLASSES = (("psycopg", "BaseConnection"), ("psycopg2.extensions", "connection"))
 OPEN_PROXIES: "weakref.WeakSet[PostgresProxy]" = weakref.WeakSet()
 
 
@@ -128,7 +132,7 @@ class PostgresProxy:
             self._listener.close()  # otherwise clients would wait forever
 
     def _accept(self) -> None:
-        replace_blocking_cancel(cancel_behind_proxy)  # by now, the client's driver has been imported
+        replace_blocking_cancel()  # by now, the client's driver has been imported
         with PROXY_SOCKETS.no_fork():
             accepted, _ = self._listener.accept()
             client = UnpatchedSocket(fileno=accepted.detach())
@@ -145,6 +149,32 @@ class PostgresProxy:
     def _forget(self, relay: ConnectionRelay) -> None:
         with contextlib.suppress(ValueError):  # a session may be closed twice
             self._relays.remove(relay)
+
+
+def replace_blocking_cancel() -> None:
+    """Keep ``connection.cancel()`` of psycopg and psycopg2, if they have been imported, from hanging this process.
+
+    Both hold the GIL until the other side has closed the connection of the cancel request, which no Python thread can
+    then do. So for a connection to a proxy in this process, the new method asks the server directly. The patch stays.
+    """
+    for module, name in CANCELLING_CLASSES:
+        if connection_class := getattr(sys.modules.get(module), name, None):
+            replace_cancel_method(connection_class)
+
+
+@functools.cache
+def replace_cancel_method(connection_class: Any) -> None:
+    original = connection_class.cancel
+
+    @functools.wraps(original)
+    def cancel(connection: Any) -> None:
+        if connection.closed or not cancel_behind_proxy(connection.info.port, connection.info.backend_pid):
+            original(connection)
+
+    # psycopg2's class is written in C, and refuses ``setattr``. Its ``__dict__`` is a view of an ordinary dictionary.
+    (namespace,) = gc.get_referents(vars(connection_class))
+    namespace["cancel"] = cancel
+    ctypes.pythonapi.PyType_Modified(ctypes.py_object(connection_class))
 
 
 def cancel_behind_proxy(port: int, backend_pid: int) -> bool:
