@@ -43,8 +43,6 @@ LINUX_ONLY = re.compile(
 MAY_USE_LINUX = (
     # These have an alternative for macOS.
     "fencepost.base.host",
-    "fencepost.program.host",
-    "fencepost.program.processes",
     # These need Linux by nature, and ask first, or are reached only through a module that does.
     "fencepost.storage.time.faketime",
     "fencepost.gate.building_blocks.strace",
@@ -56,7 +54,7 @@ MAY_USE_LINUX = (
 )
 
 MAY_SET_ATTRIBUTES = {
-    "fencepost.program.attributes": {"setattr", "delattr", "context.__enter__"},  # the mechanism
+    "fencepost.base.patching.attributes": {"setattr", "delattr", "context.__enter__"},  # the mechanism
     "fencepost.base.declarations": {"setattr"},  # marks a decorated function
     "fencepost.base.pytest_private": {"setattr"},  # copies the id of a test
     "fencepost.gate.exercises.exercise": {"setattr"},  # gives a check file its solution

@@ -2,8 +2,8 @@
 
 import pytest
 
+from fencepost.base.call_sites import CallSite
 from fencepost.findings.locations import Locator
-from fencepost.program.call_sites import CallSite
 
 pytestmark = pytest.mark.unit
 

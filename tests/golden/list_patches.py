@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from types import FunctionType, ModuleType
 
 from fencepost.base import heap
-from fencepost.program import attributes
+from fencepost.base.patching import attributes
 
 # ruff: noqa: PLC0415 - Fencepost's modules must find the spies in place when they are imported
 # ruff: noqa: SLF001 - only this program needs to look into a patch, or to prepare a checkpoint without an examiner

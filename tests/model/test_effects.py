@@ -3,10 +3,10 @@
 import pytest
 
 from fencepost.base.declarations import Delivery
+from fencepost.base.effect_calls import describe_arguments
 from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import Attempt, EffectRules
-from fencepost.program.effect_log import describe_arguments
 
 pytestmark = pytest.mark.unit
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from fencepost.base.patching import audit_hook
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.program.effects import stub_effects, watch_effects
 
 pytestmark = pytest.mark.unit

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from fencepost.program import idle
+from fencepost.base.host import idle
 from fencepost.program.event_loops import delay_results
 from fencepost.program.tasks import cancelled, meanwhile
 

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from fencepost.base.patching import audit_hook
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.gate.engine.process_host import ActorExited, ProcessHost
 from fencepost.schedules import participant, scheduler
 from fencepost.schedules.actor import current_actor

@@ -16,9 +16,9 @@ from importlib.machinery import PathFinder
 from types import ModuleType
 from typing import Any, Self
 
+from fencepost.base.call_sites import INSTALLED_PACKAGES
 from fencepost.base.errors import ConfigError
-from fencepost.program.call_sites import INSTALLED_PACKAGES
-from fencepost.program.imports import ModulePatch, when_imported
+from fencepost.base.patching.imports import ModulePatch, when_imported
 
 _OPTIONAL_MODULES = ("django_tasks.base", "django_tasks.signals", "mysql.connector.connection_cext")
 """Modules that an early release of their package lacks, or a build without C code."""

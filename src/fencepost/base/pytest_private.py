@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.base.private import Library
-from fencepost.program.attributes import patch_permanently
 
 PYTEST = Library("pytest", "pytest")
 

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Iterator
 from enum import StrEnum
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 
 
 class DataLayer(StrEnum):

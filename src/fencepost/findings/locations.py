@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterable
 from itertools import dropwhile
 
+from fencepost.base.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
 from fencepost.findings.diagnostics import Location
-from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
 
 MAX_CALLERS = 2
 

@@ -8,10 +8,10 @@ that all processes share, so the traces of concurrent calls can be merged.
 from dataclasses import dataclass, field
 from enum import Enum
 
+from fencepost.base.call_sites import CallStack
+from fencepost.base.effect_calls import effect_text
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Trigger
-from fencepost.program.call_sites import CallStack
-from fencepost.program.effect_log import effect_text
 
 MAX_EVENTS = 1000  # a call that polls can have any number
 

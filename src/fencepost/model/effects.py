@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from fencepost.base.declarations import Delivery
+from fencepost.base.effect_calls import ANY
 from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import EffectCall
-from fencepost.program.effect_log import ANY
 
 _GENERATED = re.compile(r"[\w-]*\d[\w.-]*")
 """A word with a digit may be an id, a time or a hash. Correct code gets other ids after a rollback or in a race."""

@@ -11,8 +11,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.sqlite_patch import patch_sqlite
+from fencepost.base.patching.attributes import patch_permanently
+from fencepost.drivers.sqlite import patch_sqlite
 
 # SQLite evaluates each of these keywords by calling a function of the same name. That function takes no time argument,
 # so its replacement calls the equivalent function that does.

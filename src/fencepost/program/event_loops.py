@@ -7,8 +7,8 @@ from collections.abc import Callable, Coroutine
 from concurrent import futures
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.idle import IDLE_POLL_S, real_sleep
+from fencepost.base.host.idle import IDLE_POLL_S, real_sleep
+from fencepost.base.patching.attributes import patch_permanently
 
 AsyncCall = Callable[[], Coroutine[Any, Any, object]]
 """A coroutine function without parameters."""

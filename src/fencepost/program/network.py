@@ -12,9 +12,9 @@ from contextlib import AbstractContextManager
 from typing import Any
 from urllib.parse import urlsplit
 
+from fencepost.drivers.redis import Packet, discard_result, intercept_packets
+from fencepost.drivers.resp import data_commands
 from fencepost.program.event_loops import AsyncCall
-from fencepost.program.resp import data_commands
-from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import cancelled
 from fencepost.program.turns import STATEMENT

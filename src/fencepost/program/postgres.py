@@ -19,8 +19,8 @@ from typing import Any
 
 import psycopg
 
+from fencepost.base.patching.attributes import patched
 from fencepost.program import postgres_admin
-from fencepost.program.attributes import patched
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 
 _URL = "postgresql:///queue"

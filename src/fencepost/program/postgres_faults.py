@@ -8,13 +8,13 @@ import itertools
 import time
 from collections.abc import Callable, Iterator
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
+from fencepost.postgres_proxy.exchange import Exchange
+from fencepost.postgres_proxy.numbering import commits_automatically, completes_statement, is_statement
+from fencepost.postgres_proxy.relay import ProxyObserver
+from fencepost.postgres_proxy.routing import routed_connections
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.program.postgres_admin import limit_lock_waits, other_sessions, plan_for_small_tables, while_read
-from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_numbering import commits_automatically, completes_statement, is_statement
-from fencepost.program.postgres_relay import ProxyObserver
-from fencepost.program.postgres_routing import routed_connections
-from fencepost.program.postgres_session import ProxySession
 from fencepost.program.statements import kill_before_statement
 from fencepost.program.turns import COMMIT, STATEMENT
 

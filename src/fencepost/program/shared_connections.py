@@ -13,8 +13,8 @@ import time
 import warnings
 from collections.abc import Callable, Iterable
 
-from fencepost.program.host_files import open_descriptors
-from fencepost.program.idle import IDLE_POLL_S, poll_until_idle, real_sleep
+from fencepost.base.host.descriptors import open_descriptors
+from fencepost.base.host.idle import IDLE_POLL_S, poll_until_idle, real_sleep
 
 REQUEST_TIMEOUT_S = 2
 """A child that sends nothing for this long is waiting for its turn, as with a lock that the processes share."""

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from fencepost.program.data_files import DATABASE_NAME, is_data_file
-from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
+from fencepost.drivers.files.data_files import DATABASE_NAME, is_data_file
+from fencepost.drivers.sqlite import connect_with_factory, patch_sqlite
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.turns import STATEMENT
 

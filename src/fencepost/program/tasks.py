@@ -11,8 +11,8 @@ import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
 from typing import Any
 
+from fencepost.base.host.idle import IDLE_POLL_S, IDLE_POLLS_IN_A_ROW, poll_until_idle, real_sleep
 from fencepost.program.event_loops import AsyncCall, delay_results
-from fencepost.program.idle import IDLE_POLL_S, IDLE_POLLS_IN_A_ROW, poll_until_idle, real_sleep
 
 PACKET_PAUSES_PER_PATIENCE = 20
 """``patience_s`` divided by this is the pause for the remaining packets of a result. Every result incurs that pause."""

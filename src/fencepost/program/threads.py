@@ -5,7 +5,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
-from fencepost.program.idle import IDLE_POLL_S, poll_until_idle
+from fencepost.base.host.idle import IDLE_POLL_S, poll_until_idle
 from fencepost.program.moments import MomentMatcher, at_moment, no_moment, nth_return
 
 FAST_SWITCH_INTERVAL_S = 1e-6

@@ -18,12 +18,12 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.program.inside import THIS_WORKER_PROCESS, report_failpoint
-from fencepost.program.resp import RedisCommand, data_commands
-from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
-from fencepost.program.sqlite_patch import patch_sqlite
-from fencepost.program.statement_labels import TransactionLabels, is_subscription, statement_label
-from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
+from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, report_failpoint
+from fencepost.deployment.protocol import Board, FailpointResponse, WorkerFailpointKind
+from fencepost.deployment.statement_labels import TransactionLabels, is_subscription, statement_label
+from fencepost.drivers.redis import Packet, discard_result, intercept_packets
+from fencepost.drivers.resp import RedisCommand, data_commands
+from fencepost.drivers.sqlite import patch_sqlite
 
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
 FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks

@@ -2,9 +2,15 @@
 
 import signal
 
-from fencepost.program.deployment import DEFAULT_SETTLE_S, STARTUP_TIMEOUT_S, Deployment, PausedWorker, ReachedFailpoint
-from fencepost.program.processes import descendants_of
-from fencepost.program.worker_protocol import WorkerFailpointKind
+from fencepost.base.host.process_trees import descendants_of
+from fencepost.deployment.controller import (
+    DEFAULT_SETTLE_S,
+    STARTUP_TIMEOUT_S,
+    Deployment,
+    PausedWorker,
+    ReachedFailpoint,
+)
+from fencepost.deployment.protocol import WorkerFailpointKind
 
 STOP_GRACE_S = 10  # Docker kills a container this long after SIGTERM; Kubernetes waits for 30 s
 SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal handler

@@ -11,15 +11,15 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from fencepost.program.inside import THIS_WORKER_PROCESS, StatementCaller, report_failpoint
-from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_numbering import is_statement
-from fencepost.program.postgres_proxy import OPEN_PROXIES
-from fencepost.program.postgres_relay import ProxyObserver
-from fencepost.program.postgres_routing import ProcessProxies, routed_connections
-from fencepost.program.postgres_session import ProxySession
-from fencepost.program.statement_labels import TransactionLabels, is_subscription
-from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
+from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, StatementCaller, report_failpoint
+from fencepost.deployment.protocol import Board, FailpointResponse, WorkerFailpointKind
+from fencepost.deployment.statement_labels import TransactionLabels, is_subscription
+from fencepost.postgres_proxy.exchange import Exchange
+from fencepost.postgres_proxy.numbering import is_statement
+from fencepost.postgres_proxy.proxy import OPEN_PROXIES
+from fencepost.postgres_proxy.relay import ProxyObserver
+from fencepost.postgres_proxy.routing import ProcessProxies, routed_connections
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.program.worker_startup import abort_worker_on_error
 
 CURSOR_DECLARATION = re.compile(r'\ADECLARE "[^"]*" [A-Z ]*?CURSOR [A-Z ]*?FOR ')

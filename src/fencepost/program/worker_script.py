@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from fencepost.program.deployment import Deployment
-from fencepost.program.launcher import Launcher, prepend_path
+from fencepost.deployment.controller import Deployment
+from fencepost.deployment.launcher import Launcher, prepend_path
 
 UNUSED_HOST = "unused.invalid"  # RFC 2606: this name never resolves
 TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)

@@ -16,10 +16,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
-from fencepost.program.attributes import hold_until_exit, patch_permanently
+from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
+from fencepost.deployment.failpoints import abort_worker, report_jobs
+from fencepost.deployment.protocol import DEPLOYMENT_VARIABLE, Board
 from fencepost.program.effects import stub_effects
-from fencepost.program.inside import abort_worker, report_jobs
-from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, Board
 
 DriverFailpoints = Callable[[Board], AbstractContextManager[object]]
 """Patches a driver so that a failpoint follows each of its statements."""

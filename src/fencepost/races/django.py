@@ -11,10 +11,10 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
-from fencepost.program.attributes import patched
-from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
-from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.postgres_proxy.address import TLS_SETTINGS, ServerAddress
+from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.races.sqlite import sqlite_database
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.database import Database, UncommittedSeed

@@ -2,13 +2,13 @@
 
 from dataclasses import replace
 
+from fencepost.base.call_sites import raising_stack
 from fencepost.base.text import shorten
 from fencepost.findings import layout, styles
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Trigger
 from fencepost.findings.remedies import remedy_for
-from fencepost.program.call_sites import raising_stack
 from fencepost.races.anomalies import Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
 from fencepost.races.observations import Observation

@@ -7,8 +7,8 @@ import inspect
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import like_builtin
 from fencepost.races.django import as_request, separating_test_clients
 from fencepost.races.side_channels import noting_side_channels
 from fencepost.schedules.actor import current_actor

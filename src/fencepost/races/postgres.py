@@ -8,8 +8,8 @@ from dataclasses import replace
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import redact
-from fencepost.program.postgres_address import url_with_address
-from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.postgres_proxy.address import url_with_address
+from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.races.current import using
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.database import PostgresDatabase

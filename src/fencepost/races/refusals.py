@@ -17,7 +17,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from fencepost.program.call_sites import CallStack, is_under_test
+from fencepost.base.call_sites import CallStack, is_under_test
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
 from fencepost.races.values import STATUS_PATH, Leaf, error_text

@@ -10,9 +10,9 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Self
 
+from fencepost.base.effect_calls import SECRET_NAME
 from fencepost.base.text import ELLIPSIS, MASK, redact
 from fencepost.findings.diagnostics import Diagnostic
-from fencepost.program.effect_log import SECRET_NAME
 from fencepost.races.observations import Observation
 from fencepost.races.values import leaves_of
 from fencepost.storage.database import Seed

@@ -14,11 +14,11 @@ from dataclasses import dataclass
 from types import ModuleType
 from typing import Any
 
-from fencepost.base.patching import audit_hook
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.base.private import Library, patched_on_import
-from fencepost.program.attributes import patched
-from fencepost.program.file_calls import FileArgument, FileVerb
-from fencepost.program.file_events import FILE_EVENTS, file_events
+from fencepost.drivers.files.calls import FileArgument, FileVerb
+from fencepost.drivers.files.events import FILE_EVENTS, file_events
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Gap
 

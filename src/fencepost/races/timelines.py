@@ -4,11 +4,11 @@ from collections.abc import Collection, Iterator
 from enum import Enum, auto
 from itertools import groupby
 
+from fencepost.base.call_sites import CallStack, raising_stack
 from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Location, Role
 from fencepost.findings.locations import Locator
 from fencepost.findings.sql_text import abbreviated
-from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
 from fencepost.races.secrets import Secrets

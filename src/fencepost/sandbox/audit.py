@@ -11,12 +11,12 @@ from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from fencepost.base.heap import instances_of
+from fencepost.base.host.descriptors import path_of_descriptor
 from fencepost.base.host.processes import process_tree
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.file_calls import FileVerb
-from fencepost.program.file_events import ENTRY_EVENTS, FILE_EVENTS, file_events
-from fencepost.program.file_patch import ignoring_files
-from fencepost.program.host_files import path_of_descriptor
+from fencepost.base.patching.attributes import patch_permanently
+from fencepost.drivers.files.calls import FileVerb
+from fencepost.drivers.files.events import ENTRY_EVENTS, FILE_EVENTS, file_events
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.sandbox import kernel
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit

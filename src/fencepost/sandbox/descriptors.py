@@ -12,8 +12,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from fcntl import F_GETFL
 
+from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor, real_fcntl
 from fencepost.base.host.files import reopen_for_reading
-from fencepost.program.host_files import open_descriptors, path_of_descriptor, real_fcntl
 from fencepost.sandbox.permit import Permit
 
 _NULL_DEVICE = posix.stat(os.devnull).st_rdev

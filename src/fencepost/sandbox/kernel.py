@@ -12,7 +12,7 @@ import struct
 from collections.abc import Callable
 from typing import NoReturn
 
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 from fencepost.sandbox.permit import Permit
 
 _libc = ctypes.CDLL(None)

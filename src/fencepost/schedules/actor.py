@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Protocol
 
-from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, current_frames
+from fencepost.base.call_sites import CallStack, awaiting_stack, call_stack, current_frames
 from fencepost.schedules.executions import Gap, Outcome, Request, Response
 from fencepost.schedules.footprints import Access
 from fencepost.schedules.messages import Command, Finished, InServer, Link, LockBusy, Paused, Stop, Woken, Work

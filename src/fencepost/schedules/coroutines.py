@@ -12,7 +12,7 @@ import types
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
-from fencepost.program.call_sites import CallSite, awaiting_frames
+from fencepost.base.call_sites import CallSite, awaiting_frames
 from fencepost.schedules.executions import HiddenWait
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.memory_locks import PAUSE_TEXT

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import pairwise
 
-from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.schedules.footprints import Footprint, Space
 
 ACTOR_NAMES = "ABC"

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from typing import Protocol
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.schedules.actor import Backend
 from fencepost.schedules.messages import Command, Stop
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
-from fencepost.program.call_sites import CallSite, call_stack, current_frames, is_under_test
+from fencepost.base.call_sites import CallSite, call_stack, current_frames, is_under_test
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.executions import HiddenWait
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import assert_never
 
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 from fencepost.schedules.executions import ACTOR_NAMES, Outcome, Request, Stalled, Wait
 from fencepost.schedules.footprints import Footprint, conflict
 from fencepost.schedules.hosts import Host, Sleep

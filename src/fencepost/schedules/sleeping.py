@@ -12,10 +12,10 @@ import threading
 from collections.abc import Callable
 from types import CodeType
 
+from fencepost.base.call_sites import current_frames
+from fencepost.base.host.system import IS_LINUX
+from fencepost.base.host.thread_states import darwin_thread, darwin_threads
 from fencepost.base.host.threads import Syscall, ThreadStatus, current_syscall, thread_ids
-from fencepost.program.call_sites import current_frames
-from fencepost.program.host import IS_LINUX
-from fencepost.program.host_threads import darwin_thread, darwin_threads
 from fencepost.schedules.hosts import Sleep
 
 _FILE_LOCKS = ("fcntl", "flock")

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any
 
-from fencepost.program.call_sites import CallSite, current_frames
+from fencepost.base.call_sites import CallSite, current_frames
 from fencepost.schedules import sleeping
 from fencepost.schedules.actor import Actor, Backend
 from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive

@@ -46,7 +46,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from itertools import takewhile
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.schedules.executions import Execution, Step, Wait
 from fencepost.schedules.footprints import OPAQUE, Footprint, Space, conflict
 from fencepost.schedules.independence import Independence

@@ -11,7 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from fencepost.program.processes import is_alive
+from fencepost.base.host.process_trees import is_alive
 from tests.check_files import COUNTERS, REDIS_LIST
 from tests.cli.helpers import COMMAND, environment, run, written
 from tests.waiting import eventually
@@ -105,7 +105,7 @@ def start(tmp_path, macos):
 def test_every_module_can_be_imported_without_linux(tmp_path, macos):
     code = """
 import importlib, pkgutil, fencepost
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 assert not IS_LINUX
 for module in pkgutil.walk_packages(fencepost.__path__, "fencepost."):
     if not module.name.endswith("__main__"):

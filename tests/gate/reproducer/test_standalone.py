@@ -15,10 +15,7 @@ from fencepost.gate.reproducer.standalone import embedded_modules, standalone
 TOOL_MODULES = [module.name for module in pkgutil.iter_modules(program.__path__)]
 
 REQUIREMENTS = {
-    "deployment": "psutil",
-    "launcher": "psutil",
     "postgres": "psycopg",
-    "processes": "psutil",
     "worker_events": "psutil",
     "worker_script": "psutil",
 }

@@ -4,6 +4,9 @@ import signal
 
 import pytest
 
+from fencepost.base.call_sites import CallSite
+from fencepost.deployment.controller import ReachedFailpoint
+from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 from fencepost.findings.diagnostics import Role
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.workers.config import Guarantee
@@ -21,9 +24,6 @@ from fencepost.gate.workers.findings import (
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.records import Disconnected, Exited, Signaled, Started, Step, UncaughtError
-from fencepost.program.call_sites import CallSite
-from fencepost.program.deployment import ReachedFailpoint
-from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
 from fencepost.storage.guard.addresses import ServerKind
 
 pytestmark = pytest.mark.unit

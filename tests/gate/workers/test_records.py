@@ -2,8 +2,8 @@
 
 import pytest
 
+from fencepost.deployment.protocol import Board, WorkerFailpointKind
 from fencepost.gate.workers.records import MAX_STATEMENTS_BETWEEN_JOBS, Exited, HistoryFile, Started, StepRecorder
-from fencepost.program.worker_protocol import Board, WorkerFailpointKind
 
 
 def test_a_record_that_is_still_being_written_is_ignored(tmp_path):

@@ -20,9 +20,9 @@ from tests.gate.workers.check_files import REDIS_QUEUE, runner_for
 WAITING_PROCESS = """
 import asyncio, os, pathlib, pickle, queue, select, signal, socket, subprocess, sys, threading, time
 from contextlib import suppress
-from fencepost.program.postgres_address import ServerAddress
-from fencepost.program.postgres_proxy import PostgresProxy
-from fencepost.program.attributes import hold_until_exit
+from fencepost.postgres_proxy.address import ServerAddress
+from fencepost.postgres_proxy.proxy import PostgresProxy
+from fencepost.base.patching.attributes import hold_until_exit
 from fencepost.gate.workers.time_warp import TimeWarp
 from fencepost.gate.workers.warped_waits import follow_time_warp
 

@@ -19,8 +19,8 @@ import pytest
 
 from fencepost.base import text
 from fencepost.base.errors import ConfigError
-from fencepost.program.attributes import patched
-from fencepost.program.imports import when_imported
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.imports import when_imported
 from fencepost.storage.guard import environment, installed
 from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
 from fencepost.storage.guard.policy import ALLOW_HOSTS, Policy

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.program.imports import when_imported
+from fencepost.base.patching.imports import when_imported
 from fencepost.storage.guard import installed, sockets
 from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.policy import Policy

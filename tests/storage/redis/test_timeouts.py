@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.program.resp import encode_commands
+from fencepost.drivers.resp import encode_commands
 from fencepost.storage.redis.timeouts import with_short_timeouts
 
 pytestmark = pytest.mark.unit

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.storage.sql.catalog import Column, ForeignKey, Table
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import words_in

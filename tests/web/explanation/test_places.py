@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
+from fencepost.base.call_sites import CallSite
 from fencepost.findings.accepted import read_accepted
-from fencepost.program.call_sites import CallSite
 from fencepost.web.execution import call_sites
 from tests.web.conftest import PROJECTS, Project
 

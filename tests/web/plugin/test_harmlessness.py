@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from fencepost.program.processes import is_alive
+from fencepost.base.host.process_trees import is_alive
 from fencepost.storage.postgres.connection import Client
 from fencepost.storage.postgres.server import choose_server
 from fencepost.web.data.channel import Channel

@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.web.data.edits import edited_files
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.explanation.fixes.functions import Function

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 import redis
 
-from fencepost.program.resp import encode_commands
+from fencepost.drivers.resp import encode_commands
 from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources

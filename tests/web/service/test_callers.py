@@ -2,8 +2,8 @@
 
 import pytest
 
+from fencepost.base.call_sites import CallSite
 from fencepost.findings.kinds import Symptom
-from fencepost.program.call_sites import CallSite
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import Blocked

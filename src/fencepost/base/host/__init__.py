@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 
 IMPORT_ROOT = Path(__file__).parents[3]
 """The directory that another process needs on its path to import this same Fencepost, even if it is not installed."""

@@ -12,8 +12,8 @@ import struct
 from io import FileIO
 from pathlib import Path
 
-from fencepost.program.host import IS_LINUX
-from fencepost.program.host_files import DELETED, F_OFD_SETLK, path_of_descriptor
+from fencepost.base.host.descriptors import DELETED, F_OFD_SETLK, path_of_descriptor
+from fencepost.base.host.system import IS_LINUX
 
 _RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
 _SHORT_TEMPORARY_DIRECTORY = "/tmp"  # noqa: S108 - only for new files with random names

@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 
 import psutil
 
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 
 OWN_SHARE_OF_FORK = 0.25
 """The part of its resident pages that is charged to a fork if the kernel does not say which are shared, as on macOS."""

@@ -16,8 +16,8 @@ from collections.abc import Callable, Collection
 
 import psutil
 
-from fencepost.program.host import IS_LINUX
-from fencepost.program.processes import is_alive, signal_process_tree
+from fencepost.base.host.process_trees import is_alive, signal_process_tree
+from fencepost.base.host.system import IS_LINUX
 
 _PR_SET_PDEATHSIG = 1
 _PR_SET_CHILD_SUBREAPER = 36

@@ -9,15 +9,15 @@ from pathlib import Path
 
 import psutil
 
-from fencepost.program.host import IS_LINUX
-from fencepost.program.host_threads import (
+from fencepost.base.host.process_trees import is_alive
+from fencepost.base.host.system import IS_LINUX
+from fencepost.base.host.thread_states import (
     darwin_children,
     darwin_is_busy,
     darwin_thread,
     darwin_threads,
     scheduler_state,
 )
-from fencepost.program.processes import is_alive
 
 
 class RunState(Enum):

@@ -7,8 +7,8 @@ import signal
 import socket
 import termios
 
-from fencepost.program.host import IS_LINUX
-from fencepost.program.host_files import real_fcntl
+from fencepost.base.host.descriptors import real_fcntl
+from fencepost.base.host.system import IS_LINUX
 
 _DARWIN_SO_NWRITE = 0x1024
 _C_LIBRARY = ctypes.CDLL(None)

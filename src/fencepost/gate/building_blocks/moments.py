@@ -11,6 +11,7 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
+from fencepost.base.call_sites import INSTALLED_PACKAGES, is_under_test
 from fencepost.findings.traces import Milestone
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
@@ -20,7 +21,6 @@ from fencepost.gate.violations.faults import FunctionReturn
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation
-from fencepost.program.call_sites import INSTALLED_PACKAGES, is_under_test
 from fencepost.program.effects import STUB_FILE
 from fencepost.program.moments import MomentMatcher, at_moment, nth_return
 from fencepost.program.threads import preempted

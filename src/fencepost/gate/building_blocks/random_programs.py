@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import TypeVar
 
+from fencepost.base.patching.attributes import patched
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.shrink import shrink_calls
@@ -20,7 +21,6 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call
 from fencepost.model.queries import allowed_calls, first_by_repr
-from fencepost.program.attributes import patched
 
 ItemT = TypeVar("ItemT")
 

@@ -16,8 +16,8 @@ from typing import IO
 import psutil
 
 from fencepost.base.errors import NotApplicable, Unsupported
+from fencepost.base.host.system import IS_LINUX
 from fencepost.gate.engine.fork import Fork
-from fencepost.program.host import IS_LINUX
 from fencepost.storage.files.storage import FileStorage
 
 PR_SET_PTRACER = 0x59616D61

@@ -6,6 +6,7 @@ import os
 from dataclasses import replace
 from http import HTTPStatus
 
+from fencepost.base.call_sites import CallSite
 from fencepost.base.notices import post_internal_error
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Kind, Trigger
@@ -29,7 +30,6 @@ from fencepost.gate.target.frameworks import uses_web_framework
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import AfterClockChange, CallHangs, WrongResult
 from fencepost.gate.violations.violation import LockHolders, Violation
-from fencepost.program.call_sites import CallSite
 
 SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
 SERVER_ERROR_NOTE = (

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.gate.diagnosis.changed_results import ChangedResults
 from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
@@ -32,7 +33,6 @@ from fencepost.gate.violations.timeline import (
 from fencepost.gate.violations.violation import AcrossVersions, Violation
 from fencepost.model.base import LOCKED, Call, Raised
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.call_sites import CallStack
 
 _THREAD_FAULTS = (faults.ThreadPreempted, faults.ThreadsRacing)
 _TASK_FAULTS = (faults.TaskOvertaken, faults.TaskCancelled, faults.TaskCancelledBeforeResult)

@@ -4,12 +4,12 @@ import re
 from collections.abc import Iterable
 
 from fencepost.base.text import listed, shorten
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.engine.calling import MESSAGE_WIDTH
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage.files.trace import DATA
 
 _CONDITIONS = {

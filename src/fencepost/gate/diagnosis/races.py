@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations, permutations, product
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
@@ -12,7 +13,6 @@ from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary
 from fencepost.gate.diagnosis.phrases import joined
 from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
 from fencepost.model.base import LOCKED
-from fencepost.program.call_sites import CallStack
 
 KEEP_THE_LOCK_FILE = "keep the lock file, or check after locking it that its path still leads to the same file"
 

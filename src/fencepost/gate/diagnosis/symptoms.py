@@ -3,6 +3,7 @@
 import math
 from dataclasses import replace
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import Command
 from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
@@ -34,7 +35,6 @@ from fencepost.gate.violations.problems import (
 from fencepost.gate.violations.timeline import Leak
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
-from fencepost.program.call_sites import CallStack
 
 _LEAKED = {Leak.SESSION: "a server session", Leak.TASK: "a task", Leak.THREAD: "a thread"}
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.traces import (
     Access,
     CallTrace,
@@ -18,7 +19,6 @@ from fencepost.findings.traces import (
 from fencepost.gate.diagnosis.impacts import Boundary, Impact, impact_of
 from fencepost.model.base import Raised
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.call_sites import CallStack
 
 _WRITES_IN_PLACE = (FileAction.OVERWRITE, FileAction.UPDATE, FileAction.APPEND)
 

@@ -1,5 +1,6 @@
 """Explains a violation in which the results and the storage are correct, but the calls of the ``EFFECTS`` are not."""
 
+from fencepost.base.call_sites import CallStack
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Difference
 from fencepost.findings.kinds import Kind
@@ -7,7 +8,6 @@ from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.phrases import condition, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.violations.problems import WrongEffects
-from fencepost.program.call_sites import CallStack
 
 
 def explain_effects(evidence: TrialEvidence, problem: WrongEffects) -> Conclusion:

@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import NoReturn
 
 from fencepost.base import notices
+from fencepost.base.host.descriptors import open_descriptors
 from fencepost.base.notices import Inbox, Topic
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.target.operations import RESERVED_NAMES
-from fencepost.program.host_files import open_descriptors
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import detach_descriptors, file_positions, is_permitted
 from fencepost.sandbox.permit import Permit

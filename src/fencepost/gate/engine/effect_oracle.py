@@ -10,6 +10,8 @@ from itertools import islice
 from typing import Any
 
 from fencepost.base.declarations import Delivery
+from fencepost.base.effect_calls import ANY, count_matches
+from fencepost.base.host.idle import IDLE_POLL_S, poll_until_idle, real_sleep
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import EffectCall
 from fencepost.gate.engine.call_log import CallLog
@@ -26,8 +28,6 @@ from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.model.orders import Order, orders_of
-from fencepost.program.effect_log import ANY, count_matches
-from fencepost.program.idle import IDLE_POLL_S, poll_until_idle, real_sleep
 
 MAX_ORDERS = 400  # including repetitions, of which calls that fail cause many
 MAX_DISTINCT_ORDERS = 30  # each costs a run; four calls that commute have 24

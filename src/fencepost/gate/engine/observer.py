@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Hashable, Sequence
 from contextlib import closing
 from typing import Any
 
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
@@ -15,7 +16,6 @@ from fencepost.gate.target.target import Target
 from fencepost.model.base import Ticket
 from fencepost.model.history import Operation
 from fencepost.model.queries import steps
-from fencepost.program.file_patch import ignoring_files
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.sqlite.files import fingerprint
 

@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from multiprocessing.connection import Connection
 
+from fencepost.base.call_sites import CallSite
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.pickling import Unpicklable, pickled_copy
-from fencepost.program.call_sites import CallSite
 from fencepost.schedules import sleeping
 from fencepost.schedules.actor import Actor, Backend, forget_scheduler
 from fencepost.schedules.executions import Outcome

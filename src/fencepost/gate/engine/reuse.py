@@ -8,10 +8,10 @@ from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, closing
 from typing import TypeVar
 
+from fencepost.base.patching.attributes import patched
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.explore import Scenario
-from fencepost.program.attributes import patched
 
 ResultT = TypeVar("ResultT")
 

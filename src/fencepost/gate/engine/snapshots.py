@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.fork import TEMPORARY_DIRECTORY
@@ -18,7 +19,6 @@ from fencepost.gate.violations.timeline import operations_in
 from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.explore import Scenario, history_between
 from fencepost.model.history import Operation
-from fencepost.program.file_patch import ignoring_files
 from fencepost.storage.time.clock import START
 
 Prefix = tuple[Call, ...]

@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.base.call_sites import awaiting_stack
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace, InjectedFault, Milestone
 from fencepost.gate.engine.activity import ActivityMonitor
@@ -24,7 +25,6 @@ from fencepost.gate.violations.faults import Fault
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent, PendingCancellation, TimelineStep
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.call_sites import awaiting_stack
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.storage.interception.failpoints import begin_call, is_listening, on_failpoint, report_blocked
 from fencepost.storage.interception.tracing import NO_THREAD, Recording, record_error

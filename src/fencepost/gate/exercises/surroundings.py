@@ -17,10 +17,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
 from fencepost.base.host.processes import has_live_children, thread_count
 from fencepost.gate.engine.fork import STDERR, STDOUT
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
-from fencepost.program.host_files import open_descriptors, path_of_descriptor
 
 SETTLE_S = 1.0  # how long to wait for a thread or a process that is about to exit
 SETTLE_POLL_S = 0.01

@@ -10,6 +10,7 @@ from functools import partial
 from multiprocessing.connection import Connection
 
 from fencepost.base.errors import Unsupported
+from fencepost.drivers.files.calls import FileVerb
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.client_processes import Client, as_made_by
@@ -37,7 +38,6 @@ from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import CLOSE, EXIT, Call, Raised
 from fencepost.model.clients import ClientCall, Script, kill_of
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.tasks import cancelled
 from fencepost.program.turns import STATEMENT

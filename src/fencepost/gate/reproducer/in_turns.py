@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 
 from fencepost.base.text import one_line, shorten
+from fencepost.drivers.files.calls import FileVerb
 from fencepost.gate.reproducer.fault_writer import Tool
 from fencepost.gate.reproducer.lines import indented
-from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.turns import COMMIT, STATEMENT, in_turns
 from fencepost.storage.base import ReproducerTools

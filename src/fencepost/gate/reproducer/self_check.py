@@ -3,11 +3,11 @@
 import ast
 from collections.abc import Sequence
 
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.gate.reproducer.dependencies import Import, is_main_guard
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import EXPECTED, Ending, Expectation, Printed, Thrown
 from fencepost.gate.reproducer.lines import indented, parse
-from fencepost.program.data_files import DATABASE_NAME
 
 TOOL = "confirm_bug"
 COMMENT = "# Exit with status 1 if the outcomes are those of the bug."

@@ -15,12 +15,12 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from fencepost.base.call_sites import EMBEDDED_PACKAGE
 from fencepost.base.host import IMPORT_ROOT
 from fencepost.gate.reproducer import public_tools
 from fencepost.gate.reproducer.dependencies import is_main_guard
 from fencepost.gate.reproducer.imports import sorted_imports
 from fencepost.gate.reproducer.lines import parse
-from fencepost.program.call_sites import EMBEDDED_PACKAGE
 
 TOOLS_PACKAGE = "fencepost.program"
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from itertools import takewhile
 
 from fencepost.base.text import counted, shorten
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.expectation import ACTUAL, Ending
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool
@@ -37,7 +38,6 @@ from fencepost.gate.violations.timeline import (
 from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.clocks import set_clock
-from fencepost.program.data_files import DATABASE_NAME
 
 LEAK_DELAY_S = 0.5  # for a library to finish what its ``close`` started
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.formatting import escaped_for_triple_quotes
 from fencepost.gate.reproducer.calls import OutcomeDisplay
 from fencepost.gate.reproducer.draft import Draft
@@ -35,7 +36,6 @@ from fencepost.gate.violations.timeline import PowerRestored, TimelineStep, form
 from fencepost.gate.violations.violation import AcrossVersions, FirstOpens, Listing, LockHolders, OpenOnly, Violation
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.program.power_loss import integrity_check
 
 VERSION_NAMES = ("old", "new")

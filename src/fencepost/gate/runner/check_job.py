@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from random import Random
 
+from fencepost.base.call_sites import raising_stack
 from fencepost.base.errors import ConfigError, Unsupported, exception_chain
 from fencepost.base.notices import post_internal_error
 from fencepost.findings.accepted import Key
@@ -28,7 +29,6 @@ from fencepost.gate.stats import Stats
 from fencepost.gate.techniques.base import Profile
 from fencepost.gate.violations.problems import CallHangs, Problem, ProcessExited
 from fencepost.gate.violations.violation import Violation
-from fencepost.program.call_sites import raising_stack
 from fencepost.storage.interception.tracing import record_hang
 
 

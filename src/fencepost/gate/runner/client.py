@@ -16,6 +16,7 @@ from typing import IO, Self, cast
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import fork_safe_environment, require_supported_platform
 from fencepost.base.host.orphans import family_environment
+from fencepost.base.host.process_trees import signal_process_group
 from fencepost.base.notices import Inbox, Notice, Topic
 from fencepost.base.text import one_line
 from fencepost.gate.report import messages
@@ -24,7 +25,6 @@ from fencepost.gate.runner import protocol
 from fencepost.gate.runner.import_path import python_path
 from fencepost.gate.runner.protocol import LoadFailure, Message, MessageT, Ready
 from fencepost.gate.settings import RunSettings
-from fencepost.program.processes import signal_process_group
 from fencepost.storage.guard.policy import Policy
 
 POLL_INTERVAL_S = 0.1  # how soon a notice, or a request to stop, is acted on while a check runs

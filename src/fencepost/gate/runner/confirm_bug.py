@@ -18,10 +18,10 @@ from typing import Any
 
 import psutil
 
+from fencepost.base.host.process_trees import signal_process_tree
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
 from fencepost.gate.runner.recorder import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.processes import signal_process_tree
 from fencepost.program.worker_script import exit_on_termination
 
 HANG_S = 10  # longer than drivers wait for a lock

@@ -11,6 +11,7 @@ from pathlib import Path
 from fencepost.base import notices
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import printable_lines
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.formatting import formatted
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.report.endings import describe_error
@@ -26,7 +27,6 @@ from fencepost.gate.runner.recorder import RecorderSettings
 from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Supervisor, TimeLimits
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage.base import ServerStorage
 
 MAX_SLEEP_S = 10  # a reproducer that sleeps longer, such as until a lease expires, is not run

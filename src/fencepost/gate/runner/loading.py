@@ -6,6 +6,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.host.system import IS_LINUX
 from fencepost.gate.engine.draft_sandbox import sandbox_worker
 from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.setup import with_completed_setup
@@ -19,7 +20,6 @@ from fencepost.gate.target.setup import declared_setup
 from fencepost.gate.target.source import Source
 from fencepost.gate.target.target import Target
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.program.host import IS_LINUX
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.scratch import own_directories, scratch_directory
 

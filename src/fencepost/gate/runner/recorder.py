@@ -17,12 +17,12 @@ from pathlib import Path
 from typing import Any, NoReturn, Self
 
 from fencepost.base.errors import exception_chain
+from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.model.base import LOCKED
 from fencepost.model.generated import masked
 from fencepost.program import versions
-from fencepost.program.attributes import hold_until_exit, patch_permanently
 from fencepost.storage import guard
 from fencepost.storage.busy import is_busy
 from fencepost.storage.guard.addresses import ServerKind, ServerURL

@@ -7,13 +7,13 @@ from functools import partial
 from typing import TypeVar, cast
 
 from fencepost.base.host.orphans import Reaper
+from fencepost.base.host.process_trees import signal_process_group
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.hangs import HANG_SIGNAL, heartbeat_count
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.runner.child import ChildJob, Hang, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
-from fencepost.program.processes import signal_process_group
 from fencepost.storage.scratch import scratch_directory
 
 OutcomeT = TypeVar("OutcomeT")

@@ -5,10 +5,10 @@ from collections.abc import Collection
 from typing import Any
 
 from fencepost.base.declarations import DeclaredEffect, Delivery
+from fencepost.base.effect_calls import describe_arguments, idempotency_key
 from fencepost.base.notices import Topic, post
 from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import EffectRules
-from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.effects import Arguments, effect_function, effect_names, stub_effects, watch_effects
 from fencepost.storage.interception.failpoints import announce_effect
 from fencepost.storage.interception.tracing import responsible_recording

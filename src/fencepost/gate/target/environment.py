@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from fencepost.base.patching.attributes import hold_until_exit, patched
 from fencepost.gate.target.source import Source
-from fencepost.program.attributes import hold_until_exit, patched
 from fencepost.storage.base import Storage
 from fencepost.storage.files.storage import FileStorage
 from fencepost.storage.guard import environment as variables

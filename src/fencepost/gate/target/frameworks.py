@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from types import FrameType
 from typing import Any
 
-from fencepost.program.call_sites import is_under_test
+from fencepost.base.call_sites import is_under_test
 
 WEB_PACKAGES = frozenset(
     {"django", "fastapi", "flask", "flask_sqlalchemy", "httpx", "rest_framework", "starlette", "werkzeug"}

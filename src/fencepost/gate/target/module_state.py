@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from fencepost.program.call_sites import is_module_under_test
+from fencepost.base.call_sites import is_module_under_test
 
 _CONTAINERS = (dict, defaultdict, set, list)
 _CACHED_FUNCTION: Any = type(functools.cache(print))

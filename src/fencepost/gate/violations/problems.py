@@ -7,13 +7,13 @@ from dataclasses import KW_ONLY, dataclass
 from enum import Enum, auto
 from typing import Protocol, Self
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import EffectCall
 from fencepost.gate.violations.timeline import Leak
 from fencepost.model.generated import generated_places, masked
 from fencepost.model.history import Operation
 from fencepost.model.instances import Instance
-from fencepost.program.call_sites import CallStack
 
 
 @dataclass(frozen=True)

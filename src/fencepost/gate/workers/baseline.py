@@ -8,16 +8,16 @@ from typing import NamedTuple
 import psutil
 
 from fencepost.base.errors import ConfigError
+from fencepost.deployment.controller import ReachedFailpoint
+from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind, start_label
+from fencepost.deployment.statement_labels import is_subscription
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.pending import Rows, StoredWord, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.program.deployment import ReachedFailpoint
-from fencepost.program.statement_labels import is_subscription
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
-from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind, start_label
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
 LONG_JOBS_BUDGET_S = 15  # and in real time

@@ -15,14 +15,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.base.patching.attributes import hold_until_exit
+from fencepost.deployment.protocol import Board
 from fencepost.gate.workers.callers import find_caller
 from fencepost.gate.workers.records import record_this_process
 from fencepost.gate.workers.time_warp import TimeWarp
 from fencepost.gate.workers.warped_waits import follow_time_warp
-from fencepost.program.attributes import hold_until_exit
-from fencepost.program.postgres_routing import ProcessProxies
+from fencepost.postgres_proxy.routing import ProcessProxies
 from fencepost.program.worker_drivers import failpoints_in_redis, failpoints_in_sqlite
-from fencepost.program.worker_protocol import Board
 from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, join_deployment
 from fencepost.storage import guard

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Any, NamedTuple
 
-from fencepost.program.call_sites import awaiting_frames, current_frames, frames_from, stack_of_frames
-from fencepost.program.inside import StatementCaller
-from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_proxy import PROXY_THREAD_NAME
+from fencepost.base.call_sites import awaiting_frames, current_frames, frames_from, stack_of_frames
+from fencepost.deployment.failpoints import StatementCaller
+from fencepost.postgres_proxy.exchange import Exchange
+from fencepost.postgres_proxy.proxy import PROXY_THREAD_NAME
 
 PYTHON_DRIVERS = ("asyncpg", "pg8000", "psycopg")
 HOUSEKEEPING = re.compile(r"\s*(begin|rollback|savepoint|release|fetch|move|close)\b", re.IGNORECASE)

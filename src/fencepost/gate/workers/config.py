@@ -12,10 +12,10 @@ from pathlib import Path
 from types import ModuleType
 
 from fencepost.base.errors import ConfigError
+from fencepost.deployment.launcher import prepend_path
 from fencepost.gate.target.options import OptionReader
 from fencepost.gate.target.syntax import location_of
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
-from fencepost.program.launcher import prepend_path
 
 DEFAULT_LEASE_S = 3600
 MAX_LEASE_S = 1e9  # the clock moves ahead by a few leases, and counts nanoseconds in 64 bits

@@ -4,6 +4,7 @@ import math
 from typing import assert_never
 
 from fencepost.base.text import counted, shorten
+from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.workers.events import WorkerEvent
@@ -30,7 +31,6 @@ from fencepost.gate.workers.remedies import SIMULTANEOUS_S, remedy
 from fencepost.gate.workers.timeline import timeline_with_failures, timeline_with_fault, timeline_without_fault
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
 from fencepost.program.worker_events import STOP_GRACE_S
-from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
 from fencepost.storage.guard.addresses import ServerKind
 
 ERROR_WIDTH = 200

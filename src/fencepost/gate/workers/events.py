@@ -8,7 +8,7 @@ after certain reads. A ``BEGIN`` or ``ROLLBACK`` that a driver sends by itself i
 
 from enum import StrEnum, auto
 
-from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
+from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 
 TOGETHER = "together"
 """The technique that runs several workers at once. It has no event."""

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.failing import Failing
@@ -16,7 +17,6 @@ from fencepost.gate.workers.findings import (
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.records import OrphansKilled
-from fencepost.program.deployment import ReachedFailpoint
 from fencepost.storage.guard.addresses import ServerKind
 
 

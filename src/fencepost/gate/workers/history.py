@@ -6,6 +6,9 @@ import re
 import signal
 from collections.abc import Iterable, Sequence
 
+from fencepost.base.call_sites import CallStack
+from fencepost.deployment.protocol import WorkerFailpointKind
+from fencepost.deployment.statement_labels import is_subscription
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.locations import Locator, location_of
 from fencepost.gate.workers.records import (
@@ -19,9 +22,6 @@ from fencepost.gate.workers.records import (
     ThreadDied,
     UncaughtError,
 )
-from fencepost.program.call_sites import CallStack
-from fencepost.program.statement_labels import is_subscription
-from fencepost.program.worker_protocol import WorkerFailpointKind
 
 CONTEXT_STATEMENTS = 4  # enough for a transaction that claims a job: BEGIN, SELECT, UPDATE, COMMIT
 TIME_OR_ID = re.compile(r"[0-9a-f-]*\d[0-9a-f-]*")  # what may differ between two polls of a worker

@@ -6,6 +6,9 @@ from typing import Any
 
 import psutil
 
+from fencepost.base.host.process_trees import is_alive
+from fencepost.deployment.controller import Deployment, PausedWorker, ReachedFailpoint
+from fencepost.deployment.launcher import Launcher
 from fencepost.gate.workers.records import (
     Disconnected,
     Enqueued,
@@ -16,9 +19,6 @@ from fencepost.gate.workers.records import (
     Signaled,
     Started,
 )
-from fencepost.program.deployment import Deployment, PausedWorker, ReachedFailpoint
-from fencepost.program.launcher import Launcher
-from fencepost.program.processes import is_alive
 
 
 class RecordingDeployment(Deployment):

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 
-from fencepost.program.call_sites import CallStack, call_stack, raising_stack
-from fencepost.program.inside import THIS_WORKER_PROCESS, StatementCaller
-from fencepost.program.slow_job import current_event_loop
-from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
+from fencepost.base.call_sites import CallStack, call_stack, raising_stack
+from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, StatementCaller
+from fencepost.deployment.protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
+from fencepost.deployment.slow_job import current_event_loop
 
 MAX_STATEMENTS_BETWEEN_JOBS = 1000  # for each process: a worker that polls without sleeping would fill the disk
 MAX_STATEMENT_LENGTH = 2000

@@ -2,6 +2,7 @@
 
 from typing import assert_never
 
+from fencepost.deployment.protocol import JobStyle
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
@@ -20,7 +21,6 @@ from fencepost.gate.workers.findings import (
 )
 from fencepost.gate.workers.history import History
 from fencepost.program.worker_events import STOP_GRACE_S
-from fencepost.program.worker_protocol import JobStyle
 from fencepost.storage.guard.addresses import ServerKind
 
 SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a race, and not an expired lease

@@ -11,6 +11,8 @@ from pathlib import Path
 import psutil
 
 from fencepost.base.errors import Unsupported
+from fencepost.deployment.controller import ReachedFailpoint
+from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Code, WorkerBaseline
 from fencepost.gate.workers.events import RAISED
@@ -20,8 +22,6 @@ from fencepost.gate.workers.findings import JobBlocked, JobLost
 from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, WorkerRun, start_run
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.program.deployment import ReachedFailpoint
-from fencepost.program.worker_protocol import WorkerFailpointKind
 
 MAX_ATTEMPTS = 6  # a queue that makes this many counts as one that never gives up
 MAX_FAILPOINTS = 6  # after each failure

@@ -13,6 +13,9 @@ import psutil
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.base.host.processes import RunState, process_state
+from fencepost.deployment.controller import JOB_DURATION_S, DeploymentClock, PausedWorker, ReachedFailpoint
+from fencepost.deployment.launcher import Launcher
+from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
@@ -26,9 +29,6 @@ from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.time_warp import TimeWarp
-from fencepost.program.deployment import JOB_DURATION_S, DeploymentClock, PausedWorker, ReachedFailpoint
-from fencepost.program.launcher import Launcher
-from fencepost.program.worker_protocol import JOB_NAMES
 
 FEW_JOBS = JOB_NAMES[:2]  # one job for the fault, and one that must not be affected
 QUIET_S = 1.5  # workers get their usual time and this much more to settle

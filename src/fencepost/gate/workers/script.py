@@ -12,6 +12,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import assert_never
 
+from fencepost.deployment.controller import STARTUP_TIMEOUT_S
+from fencepost.deployment.protocol import start_label
 from fencepost.findings.formatting import formatted
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
@@ -38,8 +40,6 @@ from fencepost.gate.workers.findings import (
 from fencepost.gate.workers.run import WorkerTraits
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events, worker_script
-from fencepost.program.deployment import STARTUP_TIMEOUT_S
-from fencepost.program.worker_protocol import start_label
 from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.environment import URL_VARIABLES
 

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.deployment.controller import PausedWorker
+from fencepost.deployment.protocol import JobStyle
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import WorkerEvent
@@ -16,8 +18,6 @@ from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import JobDuplicated
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.program.deployment import PausedWorker
-from fencepost.program.worker_protocol import JobStyle
 
 BUDGET_S = 15  # the real time in which to get as close to the lease as possible, at an effort of 1
 ATTEMPTS = 3

@@ -6,11 +6,11 @@ that does not look unfinished. Once the successor has settled, only the resumed 
 
 import signal
 
+from fencepost.deployment.controller import PausedWorker
 from fencepost.gate.workers.findings import ResultOverwritten
 from fencepost.gate.workers.pending import Rows, rows_naming, words_in
 from fencepost.gate.workers.records import Overwrote
 from fencepost.gate.workers.run import QUIET_S, WorkerRun
-from fencepost.program.deployment import PausedWorker
 from fencepost.program.worker_events import wake_worker
 
 

@@ -5,9 +5,9 @@ from collections.abc import Callable
 import psutil
 
 from fencepost.base.errors import Unsupported
+from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun
-from fencepost.program.worker_protocol import JOB_NAMES
 
 NEW_JOBS = JOB_NAMES[len(FEW_JOBS) :][:2]
 BACKOFF_S = 600  # a worker may wait this long before it reconnects

@@ -21,7 +21,7 @@ from typing import NamedTuple, TypeVar
 
 from fencepost.base.host.processes import process_tree
 from fencepost.base.host.threads import ThreadStatus, current_syscall
-from fencepost.program.worker_protocol import map_shared_file
+from fencepost.deployment.protocol import map_shared_file
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.sleeping import lock_sleep
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.base.text import counted, shorten
+from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.findings.diagnostics import Entry, Location, Role
 from fencepost.findings.sql_text import abbreviated
 from fencepost.gate.workers.history import CONTEXT_STATEMENTS, History, innermost
@@ -26,7 +27,6 @@ from fencepost.gate.workers.records import (
     Started,
     ThreadDied,
 )
-from fencepost.program.worker_protocol import WorkerFailpointKind
 
 STATEMENT_WIDTH = 120
 MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never end

@@ -8,6 +8,8 @@ from typing import assert_never
 import psutil
 
 from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.deployment.controller import PausedWorker
+from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, WorkerBaseline
 from fencepost.gate.workers.config import Guarantee
@@ -31,8 +33,6 @@ from fencepost.gate.workers.stale_writes import pause_and_watch
 from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
-from fencepost.program.deployment import PausedWorker
-from fencepost.program.worker_protocol import JOB_NAMES
 from fencepost.storage.busy import is_busy_message
 
 CONCURRENT_WORKERS = 3

@@ -15,11 +15,11 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.base.patching import like_builtin
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import like_builtin
+from fencepost.deployment.protocol import DEPLOYMENT_SOCKET, DEPLOYMENT_VARIABLE
 from fencepost.gate.workers.time_warp import TimeWarp, WakeSource
-from fencepost.program.attributes import patched
-from fencepost.program.postgres_proxy import OPEN_PROXIES, PROXY_THREAD_NAME
-from fencepost.program.worker_protocol import DEPLOYMENT_SOCKET, DEPLOYMENT_VARIABLE
+from fencepost.postgres_proxy.proxy import OPEN_PROXIES, PROXY_THREAD_NAME
 
 REDIS_CATCH_UP_MS = 200
 

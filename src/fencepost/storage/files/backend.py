@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.program.file_calls import LOCK_IS_HELD, FileCall, FileVerb
-from fencepost.program.file_patch import ignoring_files, intercept_files
-from fencepost.program.host_files import open_descriptors, path_of_descriptor
+from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
+from fencepost.drivers.files.calls import LOCK_IS_HELD, FileCall, FileVerb
+from fencepost.drivers.files.patch import ignoring_files, intercept_files
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.storage.files.footprints import FilePart, FileState, anywhere, footprint_of_failure, footprint_of_success

@@ -15,8 +15,8 @@ import stat
 from collections.abc import Iterator, Sequence
 from enum import StrEnum, auto
 
-from fencepost.program.file_calls import FileArgument, FileCall, FileVerb
-from fencepost.program.host_files import DELETED
+from fencepost.base.host.descriptors import DELETED
+from fencepost.drivers.files.calls import FileArgument, FileCall, FileVerb
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 
 FILE = "file"

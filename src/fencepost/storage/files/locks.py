@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from fencepost.base.host.files import is_known_to_hold_flock
-from fencepost.base.patching import like_builtin
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import like_builtin
 from fencepost.findings.traces import FileAction, FileOperation
-from fencepost.program.attributes import patched
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.tracing import record
 

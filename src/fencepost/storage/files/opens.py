@@ -5,8 +5,8 @@ import os
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.base.patching import audit_hook
-from fencepost.program.data_files import DATABASE_NAME, is_data_file
+from fencepost.base.patching.builtins import audit_hook
+from fencepost.drivers.files.data_files import DATABASE_NAME, is_data_file
 from fencepost.storage.files.trace import display_name
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce, is_listening

@@ -11,8 +11,8 @@ from pathlib import Path
 from random import Random
 
 from fencepost.base.errors import Unsupported
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.program import sqlite as sqlite_tools
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import LockUnavailable, NothingToLock, ReproducerTools, Storage
 from fencepost.storage.files.backend import file_backend

@@ -12,11 +12,11 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.base.patching import audit_hook, like_builtin
-from fencepost.program.attributes import patched
-from fencepost.program.file_calls import FileVerb
-from fencepost.program.file_events import ENTRY_EVENTS, file_events
-from fencepost.program.file_patch import ignoring_files
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook, like_builtin
+from fencepost.drivers.files.calls import FileVerb
+from fencepost.drivers.files.events import ENTRY_EVENTS, file_events
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.storage.files.trace import record_stat
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.tracing import paused

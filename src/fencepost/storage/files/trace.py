@@ -4,11 +4,11 @@ import os
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.base.patching import audit_hook
+from fencepost.base.patching.builtins import audit_hook
+from fencepost.drivers.files.calls import FileVerb
+from fencepost.drivers.files.data_files import DATABASE_NAME
+from fencepost.drivers.files.events import file_events
 from fencepost.findings.traces import FileAction, FileOperation
-from fencepost.program.data_files import DATABASE_NAME
-from fencepost.program.file_calls import FileVerb
-from fencepost.program.file_events import file_events
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.tracing import is_recording, record
 

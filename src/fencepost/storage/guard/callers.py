@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
-from fencepost.program.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, current_frames, frames_from
+from fencepost.base.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, current_frames, frames_from
 
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""

@@ -8,9 +8,9 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.base.notices import Topic, post
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import patched
-from fencepost.program.postgres_connect import Destination, Detour, intercept_connects
+from fencepost.drivers.postgres import Destination, Detour, intercept_connects
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
 from fencepost.storage.guard.rules import guard
 

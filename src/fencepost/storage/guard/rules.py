@@ -13,8 +13,8 @@ from typing import NoReturn
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post
+from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
-from fencepost.program.attributes import patched
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import SCRATCH_PREFIX, Endpoint, ServerKind, ServerURL
 from fencepost.storage.guard.callers import calling_line

@@ -18,9 +18,9 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from fencepost.base.patching import audit_hook
-from fencepost.program.attributes import patched
-from fencepost.program.postgres_proxy import PROXY_THREAD_NAME, PostgresProxy
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook
+from fencepost.postgres_proxy.proxy import PROXY_THREAD_NAME, PostgresProxy
 from fencepost.storage.guard import handshakes
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
 from fencepost.storage.guard.callers import calling_package

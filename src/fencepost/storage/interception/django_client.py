@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from contextvars import ContextVar
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import patched
 from fencepost.storage.interception.base import Interceptor
 
 _requesting_client: ContextVar[object] = ContextVar("requesting_client", default=None)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from threading import get_ident
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.storage.interception.tracing import paused
 
 # A call that reaches more failpoints than this without any new one is polling for another client's lock.

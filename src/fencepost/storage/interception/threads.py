@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from fencepost.program.attributes import patch_permanently, patched
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import bind_listener, current_listener
 

@@ -1,6 +1,6 @@
 """Records the trace of each running call. The engine starts recordings, and interceptors and techniques add to them.
 
-Like ``program.call_sites``, this module avoids Python functions of the standard library while a call runs.
+Like ``base.call_sites``, this module avoids Python functions of the standard library while a call runs.
 """
 
 import sys
@@ -12,9 +12,7 @@ from time import monotonic_ns
 from types import FrameType
 from typing import Self
 
-from fencepost.findings.kinds import Trigger
-from fencepost.findings.traces import Access, CallTrace, EffectCall, Event, InjectedFault, Milestone
-from fencepost.program.call_sites import (
+from fencepost.base.call_sites import (
     CallStack,
     awaiting_stack,
     call_stack,
@@ -22,6 +20,8 @@ from fencepost.program.call_sites import (
     frames_from,
     raising_stack,
 )
+from fencepost.findings.kinds import Trigger
+from fencepost.findings.traces import Access, CallTrace, EffectCall, Event, InjectedFault, Milestone
 from fencepost.program.threads import PREEMPTED_THREADS
 
 NO_THREAD = -1

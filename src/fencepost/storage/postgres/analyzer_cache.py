@@ -4,7 +4,7 @@ import re
 import threading
 from collections.abc import Mapping
 
-from fencepost.program.postgres_session import ProxySession
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.storage.postgres.catalog import read_catalog
 from fencepost.storage.postgres.connection import Query
 from fencepost.storage.sql.analyzer import Analyzer

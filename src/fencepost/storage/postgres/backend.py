@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 
-from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
-from fencepost.program.postgres_pool import SessionPool
-from fencepost.program.postgres_relay import ProxyObserver
-from fencepost.program.postgres_session import ProxySession, TransactionStatus
+from fencepost.postgres_proxy.exchange import CONNECTION_FAILURE, Exchange
+from fencepost.postgres_proxy.pool import SessionPool
+from fencepost.postgres_proxy.relay import ProxyObserver
+from fencepost.postgres_proxy.session import ProxySession, TransactionStatus
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Gap, Refusal, Response
 from fencepost.schedules.footprints import OPAQUE

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.processes import RunState, process_state
-from fencepost.program.postgres_exchange import Exchange
+from fencepost.postgres_proxy.exchange import Exchange
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.time.clock import VirtualClock
 from fencepost.storage.time.server_clock import ServerClock

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret
-from fencepost.program.postgres_address import ServerAddress
+from fencepost.postgres_proxy.address import ServerAddress
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory

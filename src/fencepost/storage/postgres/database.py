@@ -6,10 +6,10 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import uninterrupted
 from fencepost.base.text import listed, shorten
-from fencepost.program.postgres_pool import SessionPool
-from fencepost.program.postgres_proxy import PostgresProxy
-from fencepost.program.postgres_relay import ProxyObserver
-from fencepost.program.postgres_session import ProxySession
+from fencepost.postgres_proxy.pool import SessionPool
+from fencepost.postgres_proxy.proxy import PostgresProxy
+from fencepost.postgres_proxy.relay import ProxyObserver
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import GENERATED_IDS, Contents, UncommittedSeed
 from fencepost.storage.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBackend

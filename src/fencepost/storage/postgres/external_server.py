@@ -8,7 +8,7 @@ from psycopg.conninfo import make_conninfo
 from psycopg.pq import PGconn, Ping
 
 from fencepost.base.errors import ConfigError
-from fencepost.program.postgres_address import server_address
+from fencepost.postgres_proxy.address import server_address
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard

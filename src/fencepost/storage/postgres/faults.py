@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 
-from fencepost.program.postgres_session import ProxySession
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
 from fencepost.storage.postgres.interceptor import PostgresInterceptor
 from fencepost.storage.postgres.server import Server

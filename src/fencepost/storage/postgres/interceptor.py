@@ -16,16 +16,16 @@ from time import monotonic_ns
 from typing import Protocol
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.patching.attributes import patched
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import CallTrace, Statement
-from fencepost.program.attributes import patched
+from fencepost.postgres_proxy.address import server_address
+from fencepost.postgres_proxy.exchange import Exchange
+from fencepost.postgres_proxy.numbering import commits_automatically, completes_statement, is_statement
+from fencepost.postgres_proxy.relay import ProxyObserver
+from fencepost.postgres_proxy.routing import ProcessProxies
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.program.moments import PYTHON_DRIVER_WAITS
-from fencepost.program.postgres_address import server_address
-from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_numbering import commits_automatically, completes_statement, is_statement
-from fencepost.program.postgres_relay import ProxyObserver
-from fencepost.program.postgres_routing import ProcessProxies
-from fencepost.program.postgres_session import ProxySession
 from fencepost.program.turns import COMMIT
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL

@@ -7,8 +7,8 @@ the actors, and the knowledge of which rows can be restored. The rows are still 
 from collections.abc import Collection, Mapping
 from contextlib import AbstractContextManager
 
-from fencepost.program.postgres_pool import SessionPool
-from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.postgres_proxy.pool import SessionPool
+from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.storage.database import Contents
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Client, Connect, Query, literal

@@ -13,10 +13,10 @@ import psycopg
 from psycopg import sql
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.patching.attributes import patched
+from fencepost.postgres_proxy.session import ProxySession
 from fencepost.program import postgres_faults as reproducer_tools
-from fencepost.program.attributes import patched
 from fencepost.program.postgres_admin import lock_all_tables, relation_names
-from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
 from fencepost.storage.files.backend import file_backend

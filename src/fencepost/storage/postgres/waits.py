@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable
 
-from fencepost.program.postgres_exchange import Exchange
+from fencepost.postgres_proxy.exchange import Exchange
 from fencepost.schedules.wait_graphs import awaited_by, is_on_cycle
 from fencepost.storage.postgres.connection import Query
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from fencepost.program.resp import RedisCommand, data_commands, encode_commands, split_commands
+from fencepost.drivers.resp import RedisCommand, data_commands, encode_commands, split_commands
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import OPAQUE, Access

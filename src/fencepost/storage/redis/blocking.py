@@ -7,7 +7,7 @@ a timeout takes its place.
 import re
 from abc import ABC, abstractmethod
 
-from fencepost.program.resp import RedisCommand
+from fencepost.drivers.resp import RedisCommand
 from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.redis.timeouts import NO_TIMEOUT, STREAM_READS, timeout_index
 

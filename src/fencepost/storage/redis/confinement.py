@@ -9,7 +9,7 @@ import weakref
 from itertools import pairwise
 from typing import NoReturn
 
-from fencepost.program.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
+from fencepost.drivers.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.callers import calling_line
 from fencepost.storage.guard.rules import guard

@@ -5,7 +5,7 @@ import socket
 from collections.abc import Sequence
 from typing import Any, Self
 
-from fencepost.program.resp import encode_commands
+from fencepost.drivers.resp import encode_commands
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.redis.interceptor import send_unintercepted

@@ -7,7 +7,7 @@ step, and so does any command while the process has a subscription.
 
 from collections.abc import Callable
 
-from fencepost.program.resp import HANDSHAKE_COMMANDS, RedisCommand
+from fencepost.drivers.resp import HANDSHAKE_COMMANDS, RedisCommand
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.redis.responses import NULL

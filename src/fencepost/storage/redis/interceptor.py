@@ -10,10 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
+from fencepost.drivers.redis import Packet, discard_result, intercept_packets, send_all
+from fencepost.drivers.resp import RedisCommand, data_commands
 from fencepost.findings.traces import Command
-from fencepost.program.attributes import patched
-from fencepost.program.resp import RedisCommand, data_commands
-from fencepost.program.socket_patch import Packet, discard_result, intercept_packets, send_all
 from fencepost.storage.guard.addresses import Endpoint
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.base import Interceptor

@@ -9,8 +9,8 @@ from pathlib import Path
 from random import Random
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.patching.attributes import patched
 from fencepost.program import network as reproducer_tools
-from fencepost.program.attributes import patched
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
 from fencepost.storage.files.backend import file_backend

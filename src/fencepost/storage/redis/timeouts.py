@@ -2,7 +2,7 @@
 
 import re
 
-from fencepost.program.resp import RedisCommand, encode_commands, split_commands
+from fencepost.drivers.resp import RedisCommand, encode_commands, split_commands
 
 SHORT_TIMEOUT_MS = 10
 

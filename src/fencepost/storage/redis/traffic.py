@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from fencepost.base.errors import Unsupported
 from fencepost.base.notices import Topic, post
-from fencepost.program.resp import encode_commands
+from fencepost.drivers.resp import encode_commands
 from fencepost.storage.redis.connection import AdminConnection
 from fencepost.storage.redis.interceptor import RedisInterceptor
 

@@ -12,8 +12,8 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, Self, cast
 
-from fencepost.program.attributes import patched
-from fencepost.program.sqlite_patch import patch_sqlite
+from fencepost.base.patching.attributes import patched
+from fencepost.drivers.sqlite import patch_sqlite
 from fencepost.storage.sqlite.connections import (
     LEGACY_TRANSACTION_CONTROL,
     RoutedConnection,

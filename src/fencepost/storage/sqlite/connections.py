@@ -9,7 +9,7 @@ import sqlite3
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.storage.sqlite.library import database_pointer, has_busy_timeout
 
 LEGACY_TRANSACTION_CONTROL = -1

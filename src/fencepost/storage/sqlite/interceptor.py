@@ -10,10 +10,10 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
+from fencepost.drivers.sqlite import FACTORY_POSITION, patch_sqlite
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Statement
-from fencepost.program.attributes import patched
-from fencepost.program.sqlite_patch import FACTORY_POSITION, patch_sqlite
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce
 from fencepost.storage.interception.tracing import record

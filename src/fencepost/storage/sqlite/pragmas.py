@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Iterator, Mapping
 from typing import Any, Self
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.storage.sqlite.interceptor import SqliteInterceptor
 
 _SETS_JOURNAL_MODE = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['\"]?(?P<mode>\w+)", re.IGNORECASE)

@@ -18,10 +18,10 @@ from datetime import UTC, datetime
 from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.patching import like_builtin
+from fencepost.base.call_sites import call_stack
+from fencepost.base.patching.attributes import patch_permanently, patched
+from fencepost.base.patching.builtins import like_builtin
 from fencepost.base.private import Library
-from fencepost.program.attributes import patch_permanently, patched
-from fencepost.program.call_sites import call_stack
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import report_blocked

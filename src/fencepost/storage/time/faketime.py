@@ -7,7 +7,7 @@ from pathlib import Path
 
 import psutil
 
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 from fencepost.storage.time.clock import VirtualClock

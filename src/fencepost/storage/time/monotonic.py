@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patch_permanently, patched
-from fencepost.program.call_sites import is_under_test
+from fencepost.base.call_sites import is_under_test
+from fencepost.base.patching.attributes import patch_permanently, patched
+from fencepost.base.patching.builtins import like_builtin
 
 if TYPE_CHECKING:
     import asyncio

@@ -7,7 +7,7 @@ import threading
 from enum import IntEnum
 
 from fencepost.base.host.processes import RunState, own_children, process_state, thread_state
-from fencepost.program.file_patch import ignoring_files
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.program.threads import other_threads
 from fencepost.storage.interception.tracing import paused
 

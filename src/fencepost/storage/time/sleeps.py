@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.storage.time.running_calls import Peers
 
 SHORT_SLEEP_S = 0.01  # the most that a sleep lasts while its call waits for somebody else

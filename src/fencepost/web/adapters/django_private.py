@@ -5,8 +5,8 @@ import sys
 from collections.abc import Collection
 from typing import Any
 
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.base.private import Library
-from fencepost.program.attributes import patch_permanently
 
 # ruff: noqa: SLF001 - that is what this module is for
 

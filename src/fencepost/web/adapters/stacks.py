@@ -8,9 +8,9 @@ from contextvars import ContextVar
 from types import FrameType
 from typing import Any
 
+from fencepost.base.call_sites import CallSite, CallStack, is_under_test
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patched
-from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 from fencepost.web.adapters import django_private, sqlalchemy_private
 
 _ENTRY_POINTS = ("fencepost.web.adapters.frameworks.", "fencepost.web.adapters.direct.")

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.web.data.recordings import OrmName
 
 

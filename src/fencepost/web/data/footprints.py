@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum, auto
 from typing import NamedTuple
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.schedules.footprints import Region
 
 Column = tuple[str, str]

@@ -5,8 +5,8 @@ import glob
 import os
 import re
 
+from fencepost.base.call_sites import INSTALLED_PACKAGES
 from fencepost.findings.paths import installed_path, path_within
-from fencepost.program.call_sites import INSTALLED_PACKAGES
 
 PROJECT_DIRECTORY = os.path.abspath(os.curdir)
 """Where pytest has started. It is read when the plugin is imported, since a test may change the working directory."""

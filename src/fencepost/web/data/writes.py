@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 from typing import NamedTuple, Self
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.storage.sql.summary import Verb
 
 

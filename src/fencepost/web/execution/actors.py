@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Self, assert_never
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space

@@ -5,7 +5,7 @@ import functools
 import linecache
 from collections.abc import Iterator
 
-from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.web.data.project import is_library_file, is_test_file
 from fencepost.web.data.units import ViewClass
 

@@ -19,7 +19,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 
 from fencepost.base.errors import ConfigError
-from fencepost.program.resp import RedisCommand, data_commands, encode_commands, split_commands
+from fencepost.drivers.resp import RedisCommand, data_commands, encode_commands, split_commands
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.footprints import Access, Region, Space
 from fencepost.storage.redis.backend import RedisBackend

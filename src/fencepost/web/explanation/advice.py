@@ -7,11 +7,11 @@ import math
 import re
 from dataclasses import replace
 
+from fencepost.base.call_sites import CallSite
 from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
-from fencepost.program.call_sites import CallSite
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.web.data.recordings import OrmName

@@ -19,10 +19,10 @@ from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.diagnostics import Excerpt, Location
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.locations import location_of
-from fencepost.program.call_sites import CallStack
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.web.data.findings import Scenario

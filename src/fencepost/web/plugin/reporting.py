@@ -9,11 +9,11 @@ from typing import Any, TextIO, cast
 
 import pytest
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.pytest_private import PYTEST
 from fencepost.base.text import counted, one_line
 from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.display import Display
-from fencepost.program.attributes import patched
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal, TestsEnded
 from fencepost.web.data.results import Results

@@ -10,7 +10,7 @@ from multiprocessing.pool import ThreadPool
 from typing import Any, Generic, TypeVar
 from weakref import WeakKeyDictionary
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 
 OriginT = TypeVar("OriginT")
 

@@ -4,7 +4,7 @@ import functools
 import sys
 from collections.abc import Callable, Iterator
 
-from fencepost.program.imports import ModulePatch
+from fencepost.base.patching.imports import ModulePatch
 from fencepost.web.adapters.frameworks import django as django_requests
 from fencepost.web.adapters.frameworks import flask, starlette
 from fencepost.web.adapters.orms import django as django_orm

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
+from fencepost.base.patching.imports import ModulePatch
 from fencepost.base.private import UnsupportedRelease, patched_on_import
-from fencepost.program.imports import ModulePatch
 from fencepost.races.values import error_text
 from fencepost.web.adapters.direct import django_views, named
 from fencepost.web.adapters.direct.callees import Owner

@@ -14,8 +14,8 @@ from contextvars import ContextVar
 from socket import SocketType
 from typing import Any
 
-from fencepost.program.attributes import patched
-from fencepost.program.resp import data_commands
+from fencepost.base.patching.attributes import patched
+from fencepost.drivers.resp import data_commands
 from fencepost.web.data.recordings import CLIENT_PACKAGES, RedisKey, commands_for
 from fencepost.web.recording.traces import RequestTrace
 

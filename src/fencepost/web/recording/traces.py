@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Hashable, Iterable
 from itertools import dropwhile
 
-from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.races.values import error_text
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions

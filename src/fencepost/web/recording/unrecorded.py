@@ -6,7 +6,7 @@ Each function returns an empty trace with the endpoint and the obstacle.
 from itertools import takewhile
 from types import FrameType
 
-from fencepost.program.call_sites import stack_of_frames
+from fencepost.base.call_sites import stack_of_frames
 from fencepost.web.adapters.direct import django_views
 from fencepost.web.adapters.direct.callees import Owner, dotted_name, is_nested, owner_of_frame
 from fencepost.web.adapters.stacks import calling_frames

@@ -16,7 +16,7 @@ from types import BuiltinFunctionType, SimpleNamespace
 from typing import Any, NoReturn, Protocol
 
 from fencepost.base.heap import instances_of
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES

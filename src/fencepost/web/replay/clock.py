@@ -12,8 +12,8 @@ from typing import Any
 
 import time_machine
 
-from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patch_permanently, patched
+from fencepost.base.patching.attributes import patch_permanently, patched
+from fencepost.base.patching.builtins import like_builtin
 from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Sleeping
 

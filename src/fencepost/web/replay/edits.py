@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from importlib.machinery import SourceFileLoader
 from types import CodeType, FunctionType, ModuleType
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.data.edits import Edit, EditedFile, edited_files
 from fencepost.web.data.obstacles import NotExamined
 

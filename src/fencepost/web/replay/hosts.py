@@ -8,7 +8,7 @@ import posix
 import socket
 from collections.abc import Callable
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 
 FULL_NAME = "localhost.localdomain"
 

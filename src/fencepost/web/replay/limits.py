@@ -7,7 +7,7 @@ import re
 import resource
 
 from fencepost.base.host.sockets import end_on_activity
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
 from fencepost.sandbox.kernel import read_proc
 from fencepost.web.data.channel import Channel
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from posix import _exit, closerange  # tests may replace those of `os`
 from typing import Any, NoReturn
 
+from fencepost.base.call_sites import INSTALLED_PACKAGES
+from fencepost.base.patching.attributes import hold_until_exit
 from fencepost.base.private import UnsupportedRelease, patched_on_import
-from fencepost.program.attributes import hold_until_exit
-from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.sandbox.tripwires import Tripwire
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.channel import Channel

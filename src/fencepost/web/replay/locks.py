@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import FILE_LOCKS, CacheAccess, CacheChange, CacheEntry, CacheKey, Probing

@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import FunctionType
 
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.host import IS_LINUX
+from fencepost.base.host.system import IS_LINUX
+from fencepost.base.patching.attributes import patch_permanently
 
 LOADER_CACHE = Path("/etc/ld.so.cache")
 """What ``ldconfig -p`` prints. The format is that of ``cache_file_new`` in glibc's ``dl-cache.h``."""

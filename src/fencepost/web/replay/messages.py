@@ -6,8 +6,8 @@ from enum import Enum, auto
 from posix import getpid  # tests may replace that of `os`
 from typing import NamedTuple
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.traces import EffectCall
-from fencepost.program.call_sites import CallStack
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.adapters.orms.variables import Variables
 from fencepost.web.data.amendments import Amendment

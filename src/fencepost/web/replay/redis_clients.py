@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterable
 from types import BuiltinFunctionType
 from typing import Any
 
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES, InitialKeys, RedisKey, commands_for
 from fencepost.web.replay.link import ExaminerLink

@@ -10,9 +10,9 @@ import tempfile
 from typing import Any
 
 from fencepost.base.heap import patch_all_modules
+from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import hold_until_exit, patch_permanently
-from fencepost.program.postgres_connect import Destination, intercept_connects
+from fencepost.drivers.postgres import Destination, intercept_connects
 from fencepost.sandbox.audit import Sandbox
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit

@@ -11,8 +11,8 @@ execution.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.kinds import Symptom
-from fencepost.program.call_sites import CallStack
 from fencepost.races.statements import Statement
 from fencepost.schedules.executions import Schedule
 from fencepost.web.data.findings import Scenario

@@ -9,16 +9,16 @@ import psycopg
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.program.postgres_address import url_with_address
-from fencepost.program.postgres_pool import MAX_SPARES
-from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.postgres_proxy.address import url_with_address
+from fencepost.postgres_proxy.pool import MAX_SPARES
+from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.races.current import current_database
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.postgres.connection import open_connection
 from fencepost.storage.postgres.private_database import MAX_TABLES_READ_BLINDLY, PrivateDatabase
-from tests.program.proxy.observers import DRIVERS, TIMEOUT_S, fetch
+from tests.postgres_proxy.observers import DRIVERS, TIMEOUT_S, fetch
 from tests.waiting import eventually
 
 STATE = """

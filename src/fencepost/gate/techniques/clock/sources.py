@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from types import FrameType
 
+from fencepost.base.call_sites import CallStack, is_under_test
 from fencepost.findings.traces import CallTrace, Command, FileAction, FileOperation, Statement
 from fencepost.gate.violations.problems import ClockSource
-from fencepost.program.call_sites import CallStack, is_under_test
 from fencepost.storage.sqlite import clock as sqlite_clock
 
 _SQL_READS_CLOCK = re.compile(r"\b(now|\w+_timestamp|timeofday|current_(date|time)|localtime(stamp)?)\b", re.IGNORECASE)

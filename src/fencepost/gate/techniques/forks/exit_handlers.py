@@ -10,8 +10,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from types import CodeType
 
-from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import like_builtin
 
 _Site = tuple[CodeType, int]
 

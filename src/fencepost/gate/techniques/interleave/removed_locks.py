@@ -13,7 +13,7 @@ preemptions at exactly the right steps, which a general search does not reach wi
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.program.file_calls import FileVerb
+from fencepost.drivers.files.calls import FileVerb
 from fencepost.schedules.executions import Execution, Step
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.strategies import Chooser, Run, without_preemption

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any
 
-from fencepost.program.call_sites import is_module_under_test
+from fencepost.base.call_sites import is_module_under_test
 from fencepost.web.data.project import is_library_file, is_migration_file, is_test_file
 
 _ASGIREF_ADAPTERS = {"SyncToAsync": "func", "AsyncToSync": "awaitable"}

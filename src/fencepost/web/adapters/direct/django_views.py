@@ -18,8 +18,8 @@ from types import FrameType, FunctionType
 from typing import Any
 from uuid import UUID
 
-from fencepost.program.attributes import patch_permanently, patched
-from fencepost.program.call_sites import is_under_test
+from fencepost.base.call_sites import is_under_test
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.web.adapters.direct.callees import functions_behind
 from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.django_private import DJANGO

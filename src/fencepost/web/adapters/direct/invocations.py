@@ -17,7 +17,7 @@ from itertools import islice
 from types import FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
-from fencepost.program.call_sites import CallSite, CallStack, is_module_under_test
+from fencepost.base.call_sites import CallSite, CallStack, is_module_under_test
 from fencepost.web.adapters.direct.callees import closure_of, dotted_name, is_async, without_adapter
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms import django_instances, sqlalchemy_instances

@@ -10,7 +10,7 @@ from itertools import islice
 from types import FrameType, FunctionType
 from typing import Any
 
-from fencepost.program.call_sites import frames_from
+from fencepost.base.call_sites import frames_from
 
 # ruff: noqa: ARG001, FBT001 - pytest hides a frame with the variable `__tracebackhide__`
 

@@ -6,8 +6,8 @@ import inspect
 from collections.abc import Iterator
 from types import FunctionType, ModuleType
 
-from fencepost.program.attributes import patched, patched_everywhere
-from fencepost.program.imports import when_imported
+from fencepost.base.patching.attributes import patched, patched_everywhere
+from fencepost.base.patching.imports import when_imported
 from fencepost.web.adapters.direct.functions import FunctionCall
 from fencepost.web.adapters.direct.invocations import Invocation
 from fencepost.web.adapters.tasks.base import recording

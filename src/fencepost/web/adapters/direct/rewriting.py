@@ -24,8 +24,8 @@ from typing import Any, Self
 
 import pytest
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.pytest_private import has_rewritten_asserts, rewrite_asserts
-from fencepost.program.attributes import patched
 from fencepost.web.adapters.direct.callees import Owner, functions_behind, owner_of
 
 _HOOK = "@fencepost_before_call"

@@ -10,7 +10,7 @@ from http import HTTPMethod, HTTPStatus
 from typing import Any, BinaryIO, Self
 from urllib.parse import urlsplit
 
-from fencepost.program.call_sites import CallStack, raising_stack
+from fencepost.base.call_sites import CallStack, raising_stack
 from fencepost.races.values import error_text
 from fencepost.web.adapters.frameworks.operations import Operation, Payload, error_codes_in
 from fencepost.web.data.amendments import Amendment

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, amend_environ, server_error
 from fencepost.web.adapters.frameworks.operations import MAX_BODY_BYTES, Payload, payload_of, peek

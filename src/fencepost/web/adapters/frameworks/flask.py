@@ -9,8 +9,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patched
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, amend_environ, server_error
 from fencepost.web.adapters.frameworks.operations import Payload, payload_of, peek
 from fencepost.web.data.amendments import Amendment

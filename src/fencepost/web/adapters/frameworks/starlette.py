@@ -8,8 +8,8 @@ from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.frameworks.base import NO_ROUTE, HttpRequest, HttpResponse, server_error
 from fencepost.web.adapters.frameworks.operations import Payload, payload_of

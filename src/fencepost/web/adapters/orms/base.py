@@ -5,7 +5,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.recordings import OrmName, Snapshot
 from fencepost.web.data.schemas import OrmSchema

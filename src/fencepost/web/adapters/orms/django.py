@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently, patched
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace

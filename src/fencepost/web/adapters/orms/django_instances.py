@@ -9,7 +9,7 @@ import sys
 from collections.abc import Awaitable, Iterable, Iterator
 from typing import Any
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import RowGone, rolled_back

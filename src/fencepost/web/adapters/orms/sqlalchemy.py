@@ -7,7 +7,7 @@ import sys
 from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.adapters.orms.sqlalchemy_changes import ChangeSites

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.sqlalchemy_private import is_flushing
 from fencepost.web.adapters.stacks import request_stack

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from fencepost.base.heap import instances_of
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.orms.base import Address

@@ -6,7 +6,7 @@ import importlib
 import sys
 from typing import Any
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.web.adapters.orms.base import RowGone
 from fencepost.web.adapters.orms.sqlalchemy_engines import call
 from fencepost.web.adapters.orms.sqlalchemy_sessions import async_session_of

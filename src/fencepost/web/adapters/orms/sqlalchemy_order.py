@@ -7,7 +7,7 @@ sets get hashes that do not vary. The resulting order is one that production may
 
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters import sqlalchemy_private
 
 

@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from fencepost.base.heap import instances_of
-from fencepost.program.attributes import patch_permanently, patched
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.storage.sql.summary import TableAccess, Verb
 from fencepost.web.adapters import sqlalchemy_private
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, call

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.data.recordings import OrmName

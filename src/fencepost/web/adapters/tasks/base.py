@@ -8,8 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from fencepost.program.attributes import patched
-from fencepost.program.call_sites import INSTALLED_PACKAGES, raising_stack
+from fencepost.base.call_sites import INSTALLED_PACKAGES, raising_stack
+from fencepost.base.patching.attributes import patched
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
 from fencepost.web.adapters.event_loops import run_in_new_loop

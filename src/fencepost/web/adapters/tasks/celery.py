@@ -8,8 +8,8 @@ import socket
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind

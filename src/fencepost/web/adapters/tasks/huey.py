@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 from fencepost.base.heap import instances_of
+from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patch_permanently, patched
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind

@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.program.attributes import patched
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall

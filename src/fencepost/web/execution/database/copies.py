@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Client, QueryFailed, literal
 from fencepost.storage.postgres.database import PostgresSeed

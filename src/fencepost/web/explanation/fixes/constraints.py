@@ -11,7 +11,7 @@ import ast
 from collections.abc import Iterator
 from enum import Enum, auto
 
-from fencepost.program.call_sites import CallStack
+from fencepost.base.call_sites import CallStack
 from fencepost.storage.sql.catalog import Table
 from fencepost.storage.sql.queries.conditions import Term, terms_of
 from fencepost.web.data.edits import UniqueConstraint

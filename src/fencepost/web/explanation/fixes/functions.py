@@ -7,7 +7,7 @@ from itertools import accumulate
 from pathlib import Path
 from typing import Self
 
-from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.web.data.edits import SourceEdit, Splice, lines_of
 
 _Definition = ast.FunctionDef | ast.AsyncFunctionDef

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import takewhile
 
-from fencepost.program.call_sites import CallSite, CallStack
+from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.races.statements import Statement
 from fencepost.storage.sql.effects import ControlVerb
 from fencepost.web.adapters.orms.variables import Namespace, Variable

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import dropwhile
 
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.locations import location_of
-from fencepost.program.call_sites import CallStack
 from fencepost.web.adapters.orms.variables import Namespace, Variable, Variables
 from fencepost.web.data.edits import Remedy, SourceEdit
 from fencepost.web.data.findings import Finding

@@ -12,9 +12,9 @@ import pytest
 from django.test.utils import iter_test_cases
 
 from fencepost.base.host import changed_environment
+from fencepost.base.patching.attributes import patched
 from fencepost.base.pytest_private import check_for_regression_tests
 from fencepost.base.unittest_private import check_for_suites, run_suite
-from fencepost.program.attributes import patched
 from fencepost.web.plugin.configuration import COMMAND
 from fencepost.web.plugin.django_runner.command import DEFAULT_PATTERN, ManageCommand
 from fencepost.web.plugin.django_runner.items import Nodes, SuiteTest, label_of

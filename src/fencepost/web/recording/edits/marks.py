@@ -11,7 +11,7 @@ from importlib.machinery import SourceFileLoader
 from types import CodeType, ModuleType
 from typing import Any, Protocol
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.recording.edits.definitions import DefinitionKind, Function, only_returns
 from fencepost.web.recording.edits.impact import Impact
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
 from fencepost.base.private import patched_on_import
-from fencepost.program.attributes import patched
 
 _LOADERS = {
     "django.template.engine": ("Engine", ["find_template"]),

@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Mapping
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters.patchers import find_replacements
 from fencepost.web.replay.effects import http, mail, mocks, named, tasks
 from fencepost.web.replay.effects.reporter import EffectReporter

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-from fencepost.program.effect_log import idempotency_key
+from fencepost.base.effect_calls import idempotency_key
 from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind
 

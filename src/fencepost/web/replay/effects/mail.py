@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.replay.effects.reporter import EffectReporter, patch_unless_mocked
 from fencepost.web.replay.messages import EffectKind
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.adapters.patchers import MOCK_MODULES, Replacement
 from fencepost.web.adapters.tasks import celery
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from types import CodeType, FunctionType, MethodType, ModuleType
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, PLUMBING, STANDARD_LIBRARY
+from fencepost.base.call_sites import INSTALLED_PACKAGES, PLUMBING, STANDARD_LIBRARY
 
 MAX_OBJECTS = 200
 """How many functions, classes and modules are inspected, the nearest ones first."""

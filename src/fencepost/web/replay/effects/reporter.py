@@ -9,10 +9,10 @@ from typing import Any, NoReturn
 
 import pytest
 
+from fencepost.base.effect_calls import describe_arguments, idempotency_key
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.base.private import Library
 from fencepost.findings.traces import EffectCall
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.web.adapters.patchers import MOCK_MODULES
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.replay.link import ExaminerLink

@@ -8,8 +8,8 @@ import tempfile
 from enum import Enum, auto
 from pathlib import Path
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY
-from fencepost.program.host_files import KERNEL_DIRECTORIES, path_of_descriptor
+from fencepost.base.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY
+from fencepost.base.host.descriptors import KERNEL_DIRECTORIES, path_of_descriptor
 from fencepost.web.replay.files.layers import ROOT, Changes, Originals, status_of
 
 MAX_LINKS = 40  # as in Linux

@@ -15,12 +15,12 @@ from types import FunctionType
 from typing import Any, NamedTuple
 
 from fencepost.base.heap import patch_all_modules
-from fencepost.base.patching import like_builtin
-from fencepost.program.attributes import patch_permanently
-from fencepost.program.file_calls import LOCK_IS_HELD, lock_file_call
-from fencepost.program.file_objects import CompleteScan
-from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
-from fencepost.program.host_files import path_of_descriptor
+from fencepost.base.host.descriptors import path_of_descriptor
+from fencepost.base.patching.attributes import patch_permanently
+from fencepost.base.patching.builtins import like_builtin
+from fencepost.drivers.files.calls import LOCK_IS_HELD, lock_file_call
+from fencepost.drivers.files.objects import CompleteScan
+from fencepost.drivers.files.patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.sandbox.audit import WRITING_FLAGS, open_by_full_path
 from fencepost.web.replay.files.overlay import Overlay, PathUse
 from fencepost.web.replay.link import ExaminerLink

@@ -4,7 +4,7 @@ import threading
 from collections.abc import Sequence
 from types import FrameType
 
-from fencepost.program.call_sites import INSTALLED_PACKAGES, current_frames, frames_from, is_under_test
+from fencepost.base.call_sites import INSTALLED_PACKAGES, current_frames, frames_from, is_under_test
 
 Frames = Sequence[FrameType]
 """The frames of one thread, from the innermost one outward."""

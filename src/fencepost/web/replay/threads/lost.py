@@ -20,7 +20,7 @@ from types import FrameType
 from typing import Any
 
 from fencepost.base.heap import instances_of
-from fencepost.program.attributes import patch_permanently
+from fencepost.base.patching.attributes import patch_permanently
 from fencepost.web.replay.threads.frames import POOL_MODULES, is_of_project, module_of, name_of, running_threads
 from fencepost.web.replay.threads.turns import TurnTakingLink
 

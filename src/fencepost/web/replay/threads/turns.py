@@ -24,7 +24,7 @@ from threading import Timer  # tests may replace it
 from time import sleep  # a replay replaces `time.sleep`
 from typing import Any, NoReturn
 
-from fencepost.program.attributes import patched
+from fencepost.base.patching.attributes import patched
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Sleeping

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from fencepost.program.call_sites import CallSite
+from fencepost.base.call_sites import CallSite
 from fencepost.schedules.footprints import Region
 from fencepost.web.data.footprints import Column, Footprint, Transition
 from fencepost.web.data.recordings import SESSION_TABLES

@@ -1,0 +1,1 @@
+"""The mechanisms with which Fencepost replaces parts of other code. The patches themselves are elsewhere."""
