@@ -45,7 +45,7 @@ RELEASED_TOOLS = {
     "fencepost.program.worker_script": "conclude enqueue_or_exit scratch_deployment use_empty_postgres use_empty_redis",
     "fencepost.program.worker_startup": "join_deployment put_jobs run_worker",
 }
-"""What the reproducers of the releases up to 0.8 import from each module. Add to this table, but remove nothing."""
+"""What the reproducers of all releases import from each module. Add to this table, but remove nothing."""
 
 
 @pytest.mark.parametrize("path", RELEASED_TOOLS)

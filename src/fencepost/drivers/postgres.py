@@ -1,4 +1,4 @@
-"""The only monkeypatch of the PostgreSQL drivers: it shows where each connection goes, and can send it elsewhere."""
+"""The monkeypatch of the PostgreSQL drivers that shows where each connection goes, and can send it elsewhere."""
 
 import contextlib
 import functools

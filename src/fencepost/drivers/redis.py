@@ -1,4 +1,4 @@
-"""The only monkeypatch of Python's sockets that sees the commands of any Redis client."""
+"""The monkeypatch of Python's sockets that sees the commands of any Redis client."""
 
 import contextlib
 import select

@@ -1,4 +1,4 @@
-"""The one monkeypatch of ``sqlite3``, shared by the engine, the reproducers and the processes of workers."""
+"""The monkeypatch of ``sqlite3`` that the engine, the reproducers and the processes of workers share."""
 
 import contextlib
 import functools

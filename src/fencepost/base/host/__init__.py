@@ -1,7 +1,7 @@
 """The machine that Fencepost runs on, and the environment of its process.
 
-This package holds what differs between Linux and macOS, along with ``program/host*.py``, which reproducers need, too.
-Code that needs Linux by nature asks ``IS_LINUX`` first. This module itself must be importable even on Windows.
+This package holds what differs between Linux and macOS. Code that needs Linux by nature asks ``IS_LINUX`` first.
+This module itself must be importable even on Windows.
 """
 
 import contextlib

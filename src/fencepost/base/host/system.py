@@ -1,4 +1,4 @@
-"""Tells Linux from macOS. The modules ``host_*`` are the part of ``base.host`` that reproducers need, too."""
+"""Tells Linux from macOS. This is a module of its own because a standalone reproducer embeds no ``__init__.py``."""
 
 import os
 

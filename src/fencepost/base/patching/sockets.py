@@ -4,7 +4,7 @@ import socket
 
 
 class UnpatchedSocket(socket.socket):
-    """The proxy shares its process with code that patches or replaces ``socket.socket``, but not its base class."""
+    """A socket with the methods of the base class in C. Other code may patch ``socket.socket``, but not that class."""
 
     connect = socket.SocketType.connect
     recv = socket.SocketType.recv

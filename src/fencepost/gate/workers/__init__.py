@@ -9,5 +9,5 @@ much time to pass, which ``time_warp`` skips. ``retries`` learns what the worker
 ``diagnosis`` explains a violation from the ``history`` of the run.
 
 Each worker process starts in ``bootstrap``. ``script`` writes standalone reproducers, and the code that they share
-with the checks is in ``fencepost.program``.
+with the checks is in ``fencepost.deployment`` and ``fencepost.program``.
 """

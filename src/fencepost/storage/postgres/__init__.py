@@ -1,4 +1,4 @@
-"""PostgreSQL. Its statements pass through the proxy in ``fencepost.program``, which reproducers need as well.
+"""PostgreSQL. Its statements pass through ``fencepost.postgres_proxy``, which reproducers need as well.
 
 These modules work with any driver, since installing one can change which driver the code under test picks:
 
