@@ -42,11 +42,11 @@ class Rule(Enum):
     """The reason for the rank of an outcome."""
 
     HARM = Rank.ERROR, "there is evidence of a consequence, or fencepost_errors lists the symptom"
-    CHECKED_DUPLICATE = Rank.ERROR, "a duplicate row is such an error"
-    EXCEPTION = Rank.ERROR, "an unhandled exception is such an error"
+    CHECKED_DUPLICATE = Rank.ERROR, "as for harm, and the symptom is a duplicate row"
+    EXCEPTION = Rank.ERROR, "as for harm, and the symptom is an unhandled exception"
 
     NO_EVIDENCE = Rank.NOTE, "no serial run has this outcome, but no run has shown a consequence"
-    LOG = Rank.NOTE, "only new rows of a log are incorrect: of a table that is named like one, and not read beforehand"
+    LOG = Rank.NOTE, "only new rows are incorrect, in a table that is named like a log and is not read first"
     REPAIRED = Rank.NOTE, "a retry or a later request repairs the outcome"
     MOCKED_LOCK = Rank.NOTE, "the test has mocked a lock, which may prevent the race in production"
     LOWERED = Rank.NOTE, "fencepost_notes lists the symptom"
@@ -66,7 +66,7 @@ class Rule(Enum):
     REPEATED_DELETE = Rank.NOTE, "two DELETE requests both succeed, and leave the rows of a serial run"
     SHARED_SESSION = Rank.NOTE, "only the session that two clicks share would have stopped the second one"
     ATOMIC_CRASH = Rank.NOTE, "a crash leaves all of the rows or none, although the retry then ends differently"
-    FAILED_LOGIN = Rank.NOTE, "a login crashes after it has changed a row, as to use up its code"
+    FAILED_LOGIN = Rank.NOTE, "a login crashes after it has used up something like a one-time code"
     REQUEUED = Rank.NOTE, "a retry queues a task again, or resends a mail, although nothing was rolled back"
 
     DECLARED = Rank.DISMISSED, "only what fencepost_logs or fencepost_statistics declares is incorrect"
