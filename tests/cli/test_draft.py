@@ -50,8 +50,7 @@ def get(box, newest=(True, False)):
 
 # These are not checked:
 # - call() has a parameter 'function' for which no example value can be generated
-# - broken() always raises OperationalError; check its arguments, and add any operation
-#   that must come before it
+# - broken() always raises OperationalError: no such table: nowhere
 #
 # To add one, write a function like those above. If it needs what another operation
 # returns, such as a generated id, name a parameter after that operation:

@@ -7,7 +7,7 @@ class ConfigError(Exception):
     """The check file or the options make checking impossible. The message is one line for the user.
 
     ``program`` holds lines of code that show the problem. If the problem is with one operation of a check file,
-    ``function`` is its name, and ``reason`` is the part of the message that follows that name.
+    ``function`` is its name, and ``reason`` is the part of the message that says what is wrong with it.
     """
 
     def __init__(

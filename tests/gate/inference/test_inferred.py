@@ -115,8 +115,14 @@ def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
         ("async def add(con): yield", "is a generator"),
         ("def add(con, text: Textt): pass", "'Textt' is not defined"),
         ("def add(con, when: type(open)): pass", "parameter 'when' whose values cannot be generated"),
-        ("def add(con): con.execute('INSERT INTO nowhere VALUES (1)')", r"add\(\) always raises OperationalError"),
-        ("def count(con): return con.execute('SELECT count(*) FROM jobs').fetchone()[0]", "no operation changes"),
+        (
+            "def add(con): con.execute('INSERT INTO nowhere VALUES (1)')",
+            r"add\(\) always raises OperationalError: no such table: nowhere; check the arguments here and in open\(\)",
+        ),
+        (
+            "def count(con): return con.execute('SELECT count(*) FROM jobs').fetchone()[0]",
+            "no operation changes the stored data; add an operation that writes",
+        ),
         ("def add(con, text: str): raise SystemExit", r"add\(\) exits the process"),
         ("def add(con, text: str): con.execute('INSERT INTO jobs (text) VALUES (?)', (txt,))", "'txt' is not defined"),
         ("def add(con, text: str):\n    while True: time.sleep(1)", r"add\(\) does not return"),

@@ -64,7 +64,6 @@ from fencepost.gate.target.arguments import combinations, domains_by_operation
 from fencepost.gate.target.frameworks import MISSING_CLOSE_REMEDY
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
-from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
@@ -193,7 +192,10 @@ class InferredModel(ProbedModel):
             raise errors[0]
         if not any(step.changes_state for step in self.machine.steps.values()):
             line = self._target.function("open").line
-            raise ConfigError(f"{line}: no operation changes the stored data; make sure that open() uses its argument")
+            raise ConfigError(
+                f"{line}: no operation changes the stored data;"
+                " add an operation that writes to the path or URL that open() receives"
+            )
 
     def useless_operations(self) -> list[ConfigError]:
         """Return an error for each operation that is never called, or that always raises the same exception."""
@@ -212,9 +214,8 @@ class InferredModel(ProbedModel):
             raise operation_error(function, f"is never called, because {sources} never returns a value to pass to it")
         first = results[0]
         if isinstance(first, Raised) and all(result == first for result in results):
-            error = operation_error(function, f"always raises {first.error}; {self._remedy_for(name, first)}")
-            error.program = [f"# {format_result(first)}"]
-            raise error
+            exception = f"{first.error}: {first.message}" if first.message else first.error
+            raise operation_error(function, f"always raises {exception}", remedy=self._remedy_for(name, first))
 
     def _remedy_for(self, name: str, constant_error: Raised) -> str:
         if self._target.function("open").returns_nothing:
@@ -222,5 +223,5 @@ class InferredModel(ProbedModel):
         if self._target.may_keep_connection and constant_error.error == "OperationalError":
             return MISSING_CLOSE_REMEDY
         if len(self._target.function(name).parameters) == 1 or self._operations.issuers_for(name):
-            return "check its arguments, and add any operation that must come before it"
-        return "check the example values of its parameters, or name one after the operation whose result it needs"
+            return "check the arguments here and in open(), and add any operation that must come before it"
+        return "check the arguments here and in open(), or name a parameter after the operation whose result it needs"

@@ -51,9 +51,12 @@ def operations(module: ModuleType) -> list[CheckFunction]:
     return found
 
 
-def operation_error(function: CheckFunction, reason: str) -> ConfigError:
+def operation_error(function: CheckFunction, reason: str, *, remedy: str = "") -> ConfigError:
     """Return the error for a function that cannot be checked. ``reason`` continues a sentence about the function."""
-    return ConfigError(f"{function.line}: {function.name}() {reason}", function=function.name, reason=reason)
+    message = f"{function.line}: {function.name}() {reason}"
+    if remedy:
+        message += f"; {remedy}"
+    return ConfigError(message, function=function.name, reason=reason)
 
 
 def _is_candidate(module: ModuleType, name: str) -> bool:
