@@ -1,11 +1,13 @@
 """``fencepost try``."""
 
+import re
+from pathlib import Path
 from types import ModuleType
 
 import pytest
 
-from fencepost.base.errors import ConfigError
 from fencepost.cli.drafts.classes import drafts_for_class
+from fencepost.cli.drafts.unfinished import BARRIER, UnfinishedDraft
 from tests.cli.errors import error_message
 from tests.cli.helpers import PLAIN_COMMAND, run
 
@@ -59,7 +61,6 @@ def get(box, newest=(True, False)):
 #         return store.get(add.id)
 '''
 EXPECTED_NAME = "expected MODULE or MODULE:CLASS as in an import, such as shop.orders or diskcache:Cache"
-WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
 
 
 def draft(directory, class_name):
@@ -192,7 +193,6 @@ def test_an_existing_file_is_not_overwritten(tmp_path):
             ),
         ),
         ("json:dumps", f"json:dumps is neither a module nor a class; {EXPECTED_NAME}"),
-        ("fractions:Fraction", f"Fraction() has no parameter for the path of its data; {WRITE_BY_HAND}"),
     ],
 )
 def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name, message):
@@ -202,26 +202,99 @@ def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name, message):
     assert list(tmp_path.glob("check_*")) == []
 
 
-@pytest.mark.integration
-def test_a_draft_that_cannot_open_the_class_is_shown_instead_of_written(tmp_path):
-    (tmp_path / "box.py").write_text(BOX.replace("sqlite3.connect(path,", "sqlite3.connect(path, size + 1,"))
+NEEDS_A_PATH_OBJECT = """
+import pathlib
+
+HERE = pathlib.Path(__file__).parent
+(HERE / "imported").touch()
+
+class Box:
+    def __init__(self, path): self.path = path
+    def put(self, text: str): self.path.write_text(text)
+    def get(self): return self.path.exists() and self.path.read_text()
+    def export(self): self.path.exists() and (HERE / "exported").touch()
+    def purge(self): (HERE / "box.py").unlink()
+"""
+
+
+@pytest.mark.slow
+def test_an_unfinished_draft_runs_nothing_but_what_the_user_has_filled_in(tmp_path):
+    path = tmp_path / "check_box.py"
+
+    def gate(source):
+        path.write_text(source)
+        return run(tmp_path, *PLAIN_COMMAND, "gate", path.name, "-k", "answers", "-n", "0")
+
+    (tmp_path / "box.py").write_text(NEEDS_A_PATH_OBJECT)
     process = draft(tmp_path, "box:Box")
-    output = process.stdout + process.stderr
+    source = path.read_text()
+    problem = "put() always raises AttributeError: 'str' object has no attribute 'write_text'"
     assert process.returncode == 2
-    assert "the generated check file does not work: " in output
-    assert "    # To continue, save this as check_box.py and fix it:\n" in output
-    assert "    def open(path):\n        return Box(path=path, size='a')\n" in output
-    assert list(tmp_path.glob("check_*")) == []
+    assert f"\n    {problem}\n" in process.stdout
+    assert f"# {problem}\n# def put(box, text=('a', 'b')):\n" in source
+    assert "# purge() was stopped" in source
+    assert "def purge" not in source
+
+    (tmp_path / "imported").unlink()
+    process = gate(source)
+    assert process.returncode == 2
+    assert "unfinished draft; resolve each TODO" in process.stdout
+    assert not (tmp_path / "imported").exists()
+
+    source = source.replace(BARRIER, "import pathlib").replace("Box(path)", "Box(pathlib.Path(path))")
+    process = gate(source)
+    assert process.returncode == 2
+    assert "no operations found" in process.stdout
+
+    process = gate(re.sub(r"# (def (?:put|get)\(.*\n)# ", r"\1", source))
+    assert process.returncode == 0, process.stdout
+    assert not (tmp_path / "exported").exists()
 
 
-def test_a_constructor_parameter_without_an_example_is_named():
-    class Store:
-        def __init__(self, path, backend: ModuleType): ...
+@pytest.mark.integration
+def test_a_draft_that_cannot_open_the_class_is_written_with_the_exception(tmp_path):
+    (tmp_path / "box.py").write_text(
+        "class Box:\n"
+        "    def __init__(self, path): raise ValueError('not\\nredis://ann:' + 'hunter' + '2@cache')\n"
+        "    def install(self): pass\n"
+        "    def get(self): pass\n"
+    )
+    process = draft(tmp_path, "box:Box")
+    source = (tmp_path / "check_box.py").read_text()
+    assert process.returncode == 2
+    assert process.stdout.startswith("wrote check_box.py, which does not work yet; resolve each TODO")
+    for text in (process.stdout, source.replace("\n# ", " ")):
+        assert "raised ValueError: not redis://ann:***@cache" in text
+        assert "hunter2" not in text
+        assert not re.search(r'check_box\.py(:|", line )\d', text)
+    assert re.findall(r"^def (\w+)", source, re.MULTILINE) == ["open"]
+    assert "# @fencepost.setup\n" in source
 
-    with pytest.raises(ConfigError) as raised:
-        list(drafts_for_class(Store))
-    problem = "Store() has a parameter 'backend' for which no example value can be generated"
-    assert str(raised.value) == f"{problem}; {WRITE_BY_HAND}"
+
+class NeedsBackend:
+    def __init__(self, path, backend: ModuleType): ...
+    def load(self, plugin: ModuleType): ...
+
+
+class TakesNothing:
+    def load(self, plugin: ModuleType): ...
+
+
+@pytest.mark.parametrize(
+    ("cls", "arguments", "reason"),
+    [
+        (NeedsBackend, "path, backend=...", "has a parameter 'backend' for which no example value can be generated"),
+        (TakesNothing, "...", "has no parameter that looks like a path, a URL or a connection"),
+    ],
+)
+def test_an_argument_without_an_example_is_left_to_fill_in(cls, arguments, reason):
+    with pytest.raises(UnfinishedDraft) as raised:
+        list(drafts_for_class(cls))
+    path = Path("check_store.py")
+    source = raised.value.source(path)
+    assert str(raised.value.error(path)) == f"{cls.__name__}() {reason}"
+    assert f"def open(path):\n    return {cls.__name__}({arguments})\n" in source
+    assert ", plugin=...):\n" in source
 
 
 def test_a_required_timeout_is_passed_once():

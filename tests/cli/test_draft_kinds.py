@@ -1,8 +1,12 @@
 """``fencepost try`` on modules, coroutines, connections and job queues. Each draft must work with the gate."""
 
+import runpy
+
 import pytest
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.unfinished import unfinished_worker
 from fencepost.cli.drafts.workers import EXAMPLES, library_worker
 from fencepost.gate.runner import Runner
 from tests.cli.errors import error_message
@@ -66,7 +70,9 @@ def test_a_constructor_that_reaches_outside_is_refused(tmp_path):
     process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
     assert process.returncode == 2
     assert f"open() was stopped, because it writes the file {tmp_path.resolve() / 'state'}" in process.stdout
-    assert [path.name for path in tmp_path.iterdir()] == ["shop.py"]
+    with pytest.raises(ConfigError, match="unfinished draft"):
+        Runner(tmp_path / "check_shop.py")
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["check_shop.py", "shop.py"]
 
 
 TAKES_A_PATH = """
@@ -269,12 +275,21 @@ def test_a_known_library_gets_its_example(library):
     assert "# type:" not in source
 
 
-def test_a_worker_that_cannot_start_is_shown_instead_of_written(tmp_path):
+@pytest.mark.parametrize("library", sorted(file.stem for file in EXAMPLES.iterdir()))
+def test_an_example_that_has_failed_cannot_be_imported(tmp_path, library):
+    unfinished = unfinished_worker(library_worker(Package(library)), ConfigError("no\nserver"))
+    path = tmp_path / "check_queue.py"
+    path.write_text(unfinished.source(path))
+    with pytest.raises(NotImplementedError, match="unfinished draft"):
+        runpy.run_path(str(path))
+
+
+def test_a_worker_that_cannot_start_is_left_unfinished(tmp_path):
     (tmp_path / "shop.py").write_text(QUEUE.replace("INSERT INTO jobs", "INSERT INTO nowhere") + WITH_HANDLER)
     process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Queue")
     assert process.returncode == 2
-    assert "# To continue, save this as check_queue.py and fix it:" in process.stdout
-    assert list(tmp_path.glob("check_*")) == []
+    assert "no such table: nowhere" in process.stdout
+    assert "# TODO: correct how the queue is created" in (tmp_path / "check_queue.py").read_text()
 
 
 def test_the_reason_why_a_submodule_cannot_be_imported_is_shown(tmp_path):

@@ -8,6 +8,8 @@ import sqlite3
 import psutil
 import pytest
 
+from fencepost.base.errors import ConfigError
+from fencepost.gate.runner import Runner
 from fencepost.sandbox import kernel
 from tests.cli.helpers import PLAIN_COMMAND, run
 
@@ -154,12 +156,13 @@ class Queue:
 
 
 @pytest.mark.parametrize("moment", ["constructor", "producer", "worker"])
-def test_a_worker_that_reaches_outside_is_not_written(tmp_path, real, moment):
+def test_a_worker_that_reaches_outside_is_left_unfinished(tmp_path, real, moment):
     (tmp_path / "shop.py").write_text(f"{PREAMBLE}MOMENT = {moment!r}{QUEUE}")
     process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Queue")
     assert process.returncode == 2
     assert f"the worker was stopped, because it writes the file {real}/" in process.stdout
-    assert list(tmp_path.glob("check_*")) == []
+    with pytest.raises(ConfigError, match="unfinished draft"):
+        Runner(tmp_path / "check_queue.py")
 
 
 ON_REDIS = """

@@ -19,11 +19,12 @@ from fencepost.cli.drafts.classes import drafts_for_class
 from fencepost.cli.drafts.draft import Draft
 from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
-from fencepost.cli.drafts.repair import broken_draft, write_working_draft
+from fencepost.cli.drafts.repair import write_working_draft
+from fencepost.cli.drafts.unfinished import UnfinishedDraft, unfinished_worker
 from fencepost.cli.drafts.workers import is_example, library_worker, runs_jobs, workers_for_class
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import DraftOptions
-from fencepost.gate.report.draft import draft_lines, print_progress, worker_lines
+from fencepost.gate.report.draft import draft_lines, print_progress, unfinished_line, worker_lines
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.target.source import import_error
 from fencepost.storage.guard.policy import Policy
@@ -48,10 +49,15 @@ def run(options: DraftOptions) -> int:
         path = Path(f"check_{title.lower()}.py")
         if path.exists():
             raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
-        if workers:
-            lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
-        else:
-            lines = _write_check_file(subject, path, package, inbox)
+        try:
+            if workers:
+                lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
+            else:
+                lines = _write_check_file(subject, path, package, inbox)
+        except UnfinishedDraft as unfinished:
+            path.write_text(unfinished.source(path), encoding="utf-8")
+            print(unfinished_line(path))
+            raise unfinished.error(path) from None
         print(*lines, sep="\n")
     return 0
 
@@ -107,7 +113,7 @@ def _write_worker(source: str, path: Path, policy: Policy) -> list[str]:
     except BaseException as error:
         path.unlink()
         if isinstance(error, ConfigError):
-            raise broken_draft(error, path, source) from None
+            raise unfinished_worker(source, error) from None
         raise
 
 
@@ -117,6 +123,6 @@ def _first_working(drafts: Iterable[T], write: Callable[[T], list[str]]) -> list
     for draft in islice(drafts, MAX_DRAFTS):
         try:
             return write(draft)
-        except ConfigError as error:
+        except UnfinishedDraft as error:
             errors.append(error)
     raise errors[0]

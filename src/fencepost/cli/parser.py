@@ -273,7 +273,7 @@ COMMANDS = (
         help="generate a draft check file for a class, a module or a job queue",
         description="Generate a draft check file for a class, a module of functions or a job queue, "
         "and run it once without faults.",
-        epilog="Exit status: 0 the draft was written, 2 it could not be written.",
+        epilog="Exit status: 0 the draft works, 2 it is unfinished or could not be written.",
     ),
     Command(
         name="explore",

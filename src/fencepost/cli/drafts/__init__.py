@@ -1,5 +1,6 @@
 """Generates check files for ``fencepost try``.
 
 ``classes``, ``modules`` and ``workers`` each propose drafts for one kind of code, the likeliest first. They only guess,
-from signatures and names. The command runs the drafts in that order, and keeps the first one that works.
+from signatures and names. The command runs the drafts in that order, and keeps the first one that works. If none
+does, ``unfinished`` turns the likeliest one into a file for the user to finish.
 """

@@ -8,6 +8,7 @@ from inspect import Parameter
 from fencepost.base.errors import ConfigError
 from fencepost.cli.drafts import storages
 from fencepost.cli.drafts.draft import (
+    PLACEHOLDER,
     Draft,
     Method,
     awaited,
@@ -20,6 +21,7 @@ from fencepost.cli.drafts.draft import (
 from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, parameters_of, result_types
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument
+from fencepost.cli.drafts.unfinished import UnfinishedDraft, unfinished_check_file
 
 CONTAINER_OPERATIONS = (
     # The special method, the name of the operation that stands for it, and the source of that operation.
@@ -31,8 +33,6 @@ CONTAINER_OPERATIONS = (
 CONNECTING_METHODS = ("connect", "open", "init", "initialize")
 """These usually prepare each instance, rather than the storage."""
 
-WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
-
 Methods = Mapping[str, Callable[..., object]]
 
 
@@ -42,6 +42,7 @@ class Construction:
 
     callee: str
     parameters: Sequence[Parameter]
+    """Empty if the user must fill in all arguments."""
     argument: StorageArgument
     is_async: bool
 
@@ -52,22 +53,32 @@ class Construction:
 
     def expression(self, value: str) -> str:
         """Return the source that creates an instance, given that of the argument for the storage."""
+        if not self.parameters:
+            return f"{self.callee}({PLACEHOLDER})"
         is_first = self.parameters[0].name == self.argument.parameter
         is_positional = is_first and self.parameters[0].kind != Parameter.KEYWORD_ONLY
         arguments = [value if is_positional else f"{self.argument.parameter}={value}"]
-        arguments += [f"{parameter.name}={examples(parameter)[0]!r}" for parameter in self.others]
+        for parameter in self.others:
+            values = examples(parameter)
+            arguments.append(f"{parameter.name}={repr(values[0]) if values else PLACEHOLDER}")
         return awaited(f"{self.callee}({', '.join(arguments)})", is_async=self.is_async)
 
 
 def drafts_for_class(cls: type) -> Iterator[Draft]:
-    """Yield a draft for each way to create an instance, with and without the methods that seem to prepare it."""
+    """Yield a draft for each way to create an instance, with and without the methods that seem to prepare it.
+
+    Raise ``UnfinishedDraft`` if there is no such way.
+    """
+    usable = constructions(cls)
+    if not usable:
+        raise _draft_with_placeholders(cls)
     methods = methods_of(cls)
     without_arguments = {name: method for name, method in methods.items() if not required_parameters(method)}
     connecting = {name: without_arguments[name] for name in CONNECTING_METHODS if name in without_arguments}
     installing = {
         name: method for name, method in without_arguments.items() if creates_schema(name) and name not in connecting
     }
-    for construction in constructions(cls):
+    for construction in usable:
         if installing:
             yield _draft(cls, construction, connecting, installing)
         if connecting:
@@ -76,18 +87,27 @@ def drafts_for_class(cls: type) -> Iterator[Draft]:
 
 
 def constructions(cls: type) -> list[Construction]:
-    """Return the ways to create an instance on the storage. Raise ``ConfigError`` if there is none."""
+    """Return the ways to create an instance on the storage that have a value for every argument."""
+    return [each for each in _all_constructions(cls) if all(map(examples, each.others))]
+
+
+def _all_constructions(cls: type) -> list[Construction]:
     factories: dict[str, Callable[..., object]] = {cls.__name__: cls}
     for name in _names(cls):
         if isinstance(inspect.getattr_static(cls, name), classmethod) and not name.startswith("_"):
             factories[f"{cls.__name__}.{name}"] = getattr(cls, name)
-    found = [each for callee, factory in factories.items() for each in _constructions(cls, callee, factory)]
-    if usable := [each for each in found if all(map(examples, each.others))]:
-        return usable
-    if not found:
-        raise ConfigError(f"{cls.__name__}() has no parameter for the path of its data; {WRITE_BY_HAND}")
-    parameter = next(parameter for parameter in found[0].others if not examples(parameter))
-    raise ConfigError(f"{found[0].callee}() {lacks_examples(parameter)}; {WRITE_BY_HAND}")
+    return [each for callee, factory in factories.items() for each in _constructions(cls, callee, factory)]
+
+
+def _draft_with_placeholders(cls: type) -> UnfinishedDraft:
+    """Return the draft for a class that cannot be instantiated with example values."""
+    if found := _all_constructions(cls):
+        construction = found[0]
+        reason = lacks_examples(next(each for each in construction.others if not examples(each)))
+    else:
+        construction = Construction(cls.__name__, [], StorageArgument("path"), is_async=False)
+        reason = "has no parameter that looks like a path, a URL or a connection"
+    return unfinished_check_file(_draft(cls, construction, {}, {}), ConfigError(f"{construction.callee}() {reason}"))
 
 
 def methods_of(cls: type) -> Methods:
@@ -138,13 +158,11 @@ def _draft(cls: type, construction: Construction, connecting: Methods, installin
         created.append(f"{handle}.close = connection.close")
     created += calls(connecting)
     opening = [*created, f"return {handle}"] if len(created) > 1 else [f"return {construction.expression(argument)}"]
-    functions = [function_source("open(path)", *opening)]
-    imports = [import_of(cls)]
+    draft = Draft(cls.__name__, [import_of(cls)], construction.argument, function_source("open(path)", *opening))
     if installing:
-        imports.insert(0, "import fencepost")
-        functions.insert(0, "@fencepost.setup\n" + function_source("_install(path)", *created, *calls(installing)))
+        draft.imports.append("import fencepost")
+        draft.setup = "@fencepost.setup\n" + function_source("_install(path)", *created, *calls(installing))
 
-    draft = Draft(cls.__name__, imports, construction.argument, functions)
     for special_method, name, source in CONTAINER_OPERATIONS:
         if hasattr(cls, special_method):
             draft.operations[name] = source.format(handle=handle)

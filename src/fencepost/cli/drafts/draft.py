@@ -16,6 +16,9 @@ from fencepost.gate.target.source import WORD
 NON_BLOCKING_ARGUMENTS = {"block": False, "blocking": False, "wait": False, "timeout": 0}
 """Passed to any method that takes them. A call that waits for another client would hang when it runs alone."""
 
+PLACEHOLDER = "..."
+"""Stands for a value that the user must fill in."""
+
 SCHEMA_VERBS = {"create", "ensure", "init", "initialize", "install", "migrate", "setup"}
 SCHEMA_NOUNS = {"all", "database", "db", "schema", "table", "tables"}
 
@@ -32,8 +35,9 @@ HOW_TO_ADD = """\
 #
 #     def get(store, add):
 #         return store.get(add.id)"""
+COMMENT_WIDTH = 88
 COMMENT_ITEM = textwrap.TextWrapper(
-    width=88, initial_indent="# - ", subsequent_indent="#   ", break_long_words=False, break_on_hyphens=False
+    COMMENT_WIDTH, initial_indent="# - ", subsequent_indent="#   ", break_long_words=False, break_on_hyphens=False
 )
 
 
@@ -88,7 +92,7 @@ class Method:
                 value = link.operation + link.accessor
             else:
                 value = parameter.name
-                own_parameters.append(f"{parameter.name}={examples(parameter)!r}")
+                own_parameters.append(f"{parameter.name}={examples(parameter) or PLACEHOLDER}")
             is_positional = parameter.kind != Parameter.KEYWORD_ONLY and is_required(parameter)
             arguments.append(value if is_positional else f"{parameter.name}={value}")
         optional = [parameter.name for parameter in self.parameters if parameter not in self.required]
@@ -102,14 +106,16 @@ class Method:
 
 @dataclass
 class Draft:
-    """An unfinished check file."""
+    """The parts of a generated check file."""
 
     name: str
     """That of the class or the module."""
     imports: list[str]
     argument: StorageArgument
-    functions: list[str]
-    """The source of ``open``, and of any other function that is no operation."""
+    opener: str
+    """The source of ``open``."""
+    setup: str = ""
+    """The source of the setup function, if there is one."""
     operations: dict[str, str] = field(default_factory=dict)
     """The source of each operation, by name."""
     methods: dict[str, Method] = field(default_factory=dict)
@@ -118,13 +124,18 @@ class Draft:
     """The link of each operation that has one."""
     skipped: dict[str, str] = field(default_factory=dict)
     """For each method that has no operation, the reason, which continues a sentence about that method."""
+    repairable: dict[str, str] = field(default_factory=dict)
+    """The source of each skipped operation that may work with other arguments, by name."""
     surplus: list[str] = field(default_factory=list)
     """The functions that were not tried, because the draft has enough operations."""
 
     @property
     def source(self) -> str:
         header = f"{HEADER.format(name=self.name)}\n\n{preamble(self.imports, self.argument)}"
-        parts = [header, *self.functions, *self.operations.values()]
+        parts = [header, self.opener]
+        if self.setup:
+            parts.append(self.setup)
+        parts += self.operations.values()
         if self.skipped or self.surplus:
             parts.append(self._comment_on_skipped())
         return "\n\n\n".join(parts) + "\n"
@@ -139,6 +150,7 @@ class Draft:
             self.operations[method.name] = method.operation(Link(lacking[0].name, supplier.name, accessor=""))
         else:
             self.skipped[method.name] = lacks_examples(lacking[0])
+            self.repairable[method.name] = method.operation()
 
     def link(self, operation: str, link: Link | None) -> None:
         """Rewrite an operation with this link, or with example values only."""
@@ -148,8 +160,10 @@ class Draft:
         else:
             del self.links[operation]
 
-    def skip(self, operation: str, reason: str) -> None:
-        del self.operations[operation]
+    def skip(self, operation: str, reason: str, *, is_repairable: bool) -> None:
+        source = self.operations.pop(operation)
+        if is_repairable:
+            self.repairable[operation] = source
         self.methods.pop(operation, None)
         self.skipped[operation] = reason
 

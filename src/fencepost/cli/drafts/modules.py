@@ -68,7 +68,7 @@ def drafts_for_module(module: ModuleType) -> Iterator[Draft]:
     for access in sorted(accesses, key=lambda access: len(access.users), reverse=True):
         draft = _draft(module, functions, access, installs=True)
         yield draft
-        if len(draft.functions) > 1:
+        if draft.setup:
             yield _draft(module, functions, access, installs=False)
 
 
@@ -133,12 +133,13 @@ def _draft(module: ModuleType, functions: Functions, access: _Access, *, install
     installers = [each for each in methods if installs and creates_schema(each.name) and not each.example_parameters]
 
     modules = [*access.modules, module.__name__]
-    sources = [function_source("open(path)", *access.preparation, f"return {access.argument.expression()}")]
+    opener = function_source("open(path)", *access.preparation, f"return {access.argument.expression()}")
+    setup = ""
     if installers:
         modules.append("fencepost")
-        sources.append(_setup_source(handle, access, installers))
+        setup = _setup_source(handle, access, installers)
     imports = [f"import {name}" for name in dict.fromkeys(modules)]
-    draft = Draft(module.__name__, imports, access.argument, sources)
+    draft = Draft(module.__name__, imports, access.argument, opener, setup)
     for method in methods:
         if method in installers:
             continue

@@ -11,12 +11,13 @@ from fencepost.base.text import counted
 from fencepost.cli.drafts.draft import Draft
 from fencepost.cli.drafts.linking import Linker, Steps
 from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.unfinished import unfinished_check_file
 from fencepost.gate.engine.draft_sandbox import post_stop, take_stops
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.inference.inferred import InferredModel
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.report.answers import answer_table, distinct_answers
-from fencepost.gate.report.draft import print_progress, skipped_lines
+from fencepost.gate.report.draft import print_progress
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.model.base import Raised
 
@@ -25,18 +26,14 @@ REFUSED_BY_KERNEL = re.compile(r"Permission denied|readonly database|unable to o
 
 
 def write_working_draft(draft: Draft, path: Path, package: Package, inbox: Inbox) -> list[str]:
-    """Write the draft, and return its table of return values. If it cannot work, remove it and raise an error."""
+    """Write the draft, and return its table of return values. If it fails, remove it and raise ``UnfinishedDraft``."""
     try:
         return _repair_until_it_works(draft, path, package, inbox)
-    except BaseException:
+    except BaseException as error:
         path.unlink(missing_ok=True)
+        if isinstance(error, ConfigError):
+            raise unfinished_check_file(draft, error) from None
         raise
-
-
-def broken_draft(error: ConfigError, path: Path, source: str) -> ConfigError:
-    """The message refers to lines of a file that is not kept, so add its source."""
-    details = [*error.program, f"# To continue, save this as {path} and fix it:", *source.splitlines()]
-    return ConfigError(f"the generated check file does not work: {error}", details)
 
 
 def _repair_until_it_works(draft: Draft, path: Path, package: Package, inbox: Inbox) -> list[str]:
@@ -47,10 +44,7 @@ def _repair_until_it_works(draft: Draft, path: Path, package: Package, inbox: In
         _forget_modules(package)
         if (return_values := _run_and_repair(draft, path, linker, inbox)) is not None:
             return return_values
-    raise ConfigError(
-        f"nothing in {draft.name} can be called automatically; write a check file by hand",
-        skipped_lines(draft.skipped),
-    )
+    raise ConfigError(f"nothing in {draft.name} can be called automatically")
 
 
 def _forget_modules(package: Package) -> None:
@@ -72,15 +66,15 @@ def _run_and_repair(draft: Draft, path: Path, linker: Linker, inbox: Inbox) -> l
     for function, action in stops.items():
         reason = f"was stopped, because it {action}"
         if function not in draft.operations:
-            raise broken_draft(ConfigError(f"{function}() {reason}"), path, source)
-        draft.skip(function, reason)
+            raise ConfigError(f"{function}() {reason}")
+        draft.skip(function, reason, is_repairable=False)
     if stops:
         return None
     for problem in problems:
         if problem.function is None or problem.function not in draft.operations:
-            raise broken_draft(problem, path, source)
+            raise problem
         if not linker.try_next(problem.function):
-            draft.skip(problem.function, problem.reason)
+            draft.skip(problem.function, problem.reason, is_repairable=True)
     return return_values if draft.source == source else None
 
 

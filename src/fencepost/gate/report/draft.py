@@ -1,10 +1,10 @@
 """The output of ``fencepost try``."""
 
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from pathlib import Path
 
-from fencepost.base.text import counted, one_line, printable_lines
+from fencepost.base.text import counted, printable_lines
 
 WORKER_TASKS = (
     "replace did(job) with your own job, which calls did(job) in place of its irreversible effect",
@@ -36,10 +36,9 @@ def worker_lines(path: Path, source: str, check_count: int) -> list[str]:
     return printable_lines([f"wrote {path}:", "", source, outcome, "", *_next_steps(path, WORKER_TASKS)])
 
 
+def unfinished_line(path: Path) -> str:
+    return f"wrote {path}, which does not work yet; resolve each TODO in it, then run: fencepost gate {path}"
+
+
 def _next_steps(path: Path, tasks: Iterable[str]) -> list[str]:
     return ["left to do:", *(f"  - {task}" for task in tasks), "", f"then run: fencepost gate {path}"]
-
-
-def skipped_lines(skipped: Mapping[str, str]) -> list[str]:
-    """Explain, in one line each, why these methods have no operation."""
-    return [one_line(f"{name}() {reason}") for name, reason in skipped.items()]
