@@ -223,6 +223,13 @@ def test_the_storage_reaches_the_code_in_the_way_that_it_expects(tmp_path, sourc
     assert "get_db" not in draft
 
 
+def test_a_function_with_the_name_of_its_package_is_left_out_for_that_reason(tmp_path):
+    draft, _ = drafted(tmp_path, TAKES_A_PATH + "def shop(path): pass", "shop")
+    assert "def read(" in draft
+    assert "def write(" in draft
+    assert "# - shop() would hide its own package" in draft
+
+
 QUEUE = """
 import sqlite3, time
 

@@ -143,7 +143,9 @@ def _draft(module: ModuleType, functions: Functions, access: _Access, *, install
     for method in methods:
         if method in installers:
             continue
-        if len(draft.operations) < MAX_OPERATIONS:
+        if method.name == module.__name__.partition(".")[0]:
+            draft.skipped[method.name] = "would hide its own package; call it from an operation of another name"
+        elif len(draft.operations) < MAX_OPERATIONS:
             draft.add(method, draft.methods.values())
         else:
             draft.surplus.append(method.name)
