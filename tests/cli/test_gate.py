@@ -112,9 +112,9 @@ def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
     assert result_file(tmp_path, ".gitignore") == "*\n"
 
     (warning,) = written(tmp_path)["unchecked"]  # the file has no reader
-    assert "add() changes the file" in warning
+    assert "add() changes the file 'data'" in warning
     assert f"warning: {warning}\n\nseed:" in process.stdout
-    assert "which no operation reveals" in result_file(tmp_path, "report.html")
+    assert "but no result depends on that" in result_file(tmp_path, "report.html")
 
 
 @pytest.mark.slow

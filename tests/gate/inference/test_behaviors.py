@@ -74,7 +74,7 @@ def users(con):
 
 def test_data_that_no_operation_reveals_is_named_but_locks_and_timestamps_are_not(tmp_path):
     (warning,) = warnings_for(write_check_file(tmp_path, OPEN + AUDITED))
-    assert "add() changes the table 'audit', which no operation reveals" in warning
+    assert "add() changes the table 'audit', but no result depends on that; unless that data is a cache" in warning
 
 
 def test_a_writer_that_reveals_the_data_is_enough(tmp_path):
@@ -100,7 +100,7 @@ def send(r): r.pipeline().set("code", 1, ex=60).set("sent", 1, ex=60).execute()
 def code(r): return r.get("code")
 """
     (warning,) = warnings_for(write_check_file(tmp_path, text))
-    assert "send() changes the key 'sent', which" in warning
+    assert "send() changes the key 'sent', but" in warning
 
 
 @pytest.mark.slow

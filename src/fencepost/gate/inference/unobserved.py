@@ -12,6 +12,7 @@ from fencepost.gate.inference.inferred import InferredModel
 from fencepost.gate.inference.learned import LearnedStep
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
+from fencepost.storage.files.trace import display_name
 from fencepost.storage.parts import Part, PartKind
 
 MAX_EXPERIMENTS_PER_STEP = 8
@@ -31,13 +32,20 @@ def unobserved_data_warnings(target: Target, model: InferredModel) -> Iterator[s
     if target.observer:
         return
     for name, parts in _unobserved_parts(target, model).items():
-        shown = [str(part) for part in parts[:MAX_NAMED_PARTS]]
+        shown = [_description(part) for part in parts[:MAX_NAMED_PARTS]]
         if len(parts) > MAX_NAMED_PARTS:
             shown.append(f"{len(parts) - MAX_NAMED_PARTS} more")
         yield (
-            f"{target.function(name).line}: {name}() changes {' and '.join(shown)}, which no operation reveals,"
-            " so that data is not checked; add an operation that returns it, or define observe()"
+            f"{target.function(name).line}: {name}() changes {' and '.join(shown)}, but no result depends on that;"
+            " unless that data is a cache, it is not checked, so add an operation that returns it, or define observe()"
         )
+
+
+def _description(part: Part) -> str:
+    """Describe a part for a warning. A file has the same name as in a timeline."""
+    if part.kind is PartKind.FILE:
+        part = part._replace(name=display_name(part.name))
+    return str(part)
 
 
 def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Part]]:
