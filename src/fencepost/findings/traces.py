@@ -43,7 +43,7 @@ class FileAction(Enum):
     APPEND = "append to"
     CREATE = "create"
     """The file or directory must not exist yet."""
-    TRY_CREATE = "fail to create"
+    TRY_CREATE = "try to create"
     """As ``CREATE``, but it exists already."""
     TRUNCATE = "truncate"
     RENAME = "rename"

@@ -230,7 +230,7 @@ def add(con):
 """
     diagnostic = diagnose(tmp_path, ACCOUNTS + source, "kill", "add", patience_s=1)
     assert diagnostic.message == "add() does not release its lock if its process is killed"
-    assert rows(diagnostic)[-2:] == [(1, "fail to create data.lock (repeatedly)"), (1, "hangs")]
+    assert rows(diagnostic)[-2:] == [(1, "try to create data.lock, which exists (repeatedly)"), (1, "hangs")]
 
 
 def test_the_statements_of_a_driver_thread_belong_to_the_coroutine_that_awaits_them(tmp_path):

@@ -12,7 +12,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Entry, Role
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.locations import Locator
-from fencepost.findings.traces import Access, Command, Event, FileOperation, Statement
+from fencepost.findings.traces import Access, Command, Event, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Episode, TrialEvidence
 from fencepost.gate.diagnosis.impacts import Boundary
@@ -75,6 +75,8 @@ def access_text(access: Access) -> str:
             return shorten(sql, TEXT_WIDTH)
         case Command(words):
             return shorten(" ".join(words), TEXT_WIDTH)
+        case FileOperation(FileAction.TRY_CREATE as action, name):
+            return _with_short_names(f"{action.value} {name}, which exists")
         case FileOperation(action, name, destination):
             text = f"{action.value} {name} to {destination}" if destination else f"{action.value} {name}"
             return _with_short_names(text)
