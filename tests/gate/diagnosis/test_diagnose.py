@@ -233,6 +233,20 @@ def add(con):
     assert rows(diagnostic)[-2:] == [(1, "try to create data.lock, which exists (repeatedly)"), (1, "hangs")]
 
 
+@pytest.mark.slow
+def test_a_hang_on_a_lock_in_memory_is_not_shown_in_another_process(tmp_path):
+    source = """
+import threading
+lock = threading.Lock()
+def add(con):
+    lock.acquire()  # here
+    con.execute("UPDATE t SET a = a + 1")
+    lock.release()
+"""
+    diagnostic = diagnose(tmp_path, ACCOUNTS + source, "interrupt", "add", patience_s=1)
+    assert diagnostic.actors == ["handle A", "handle B"]
+
+
 def test_the_statements_of_a_driver_thread_belong_to_the_coroutine_that_awaits_them(tmp_path):
     source = """
 import asyncio, sqlite3

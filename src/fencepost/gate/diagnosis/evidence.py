@@ -197,6 +197,9 @@ class TrialEvidence:
             child = "each of two forked children" if self._has_fault((faults.CalledInTwoForks,)) else "forked child"
             processes = {0: "parent process"}
             return [child if actor.is_guest else processes.get(actor.client, "other process") for actor in actors]
+        if self.stuck and self.trigger in (Trigger.CTRL_C, Trigger.SIGNAL):
+            # These clients share a process, so the call may hang on a lock in memory, as no other process would.
+            return [f"handle {letter}" for letter in string.ascii_uppercase[: len(actors)]]
         names = []
         for actor, letter in zip(actors, itertools.cycle(string.ascii_uppercase)):
             noun = self._noun_on_shared_handle if actor.client == 0 else "process"
