@@ -13,8 +13,8 @@ more dates, and so cannot cause a false alarm. A column in which two runs of one
 jitter, is compared only by whether it is set.
 
 The requests of a pair have the clocks of their own tests, between which pytest may have waited for minutes. So two
-times are also in one group if just that pause separates them. The distance between two clocks that the tests have set
-is no pause: it may well be the 30 days that a race loses.
+times are also in one group if just that pause separates them. That applies only to clocks near the real time. The
+distance between two clocks that are frozen on other days is no pause: it may well be the 30 days that a race loses.
 """
 
 import contextlib
