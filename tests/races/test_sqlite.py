@@ -1,7 +1,9 @@
 import itertools
+import runpy
 import sqlite3
 from contextlib import closing
 from functools import partial
+from pathlib import Path
 from sqlite3 import connect as connect_early
 
 import apsw
@@ -277,3 +279,49 @@ def test_the_block_leaves_sqlite3_as_it_was(plain_path):
     assert vars(sqlite3) == before
     assert cursor.fetchall() == connection.execute(READ).fetchall() == [(0,)]
     connection.close()
+
+
+LIBRARY = """\
+def increment(connection):
+    (value,) = connection.execute("SELECT value FROM counter WHERE id = 1").fetchone()
+    connection.execute("UPDATE counter SET value = ? WHERE id = 1", [value + 1])
+
+def fetch(connection, sql, *parameters):
+    return connection.execute(sql, parameters).fetchone()
+"""
+
+
+@pytest.fixture
+def library(tmp_path):
+    """The functions of an installed package."""
+    file = tmp_path / "site-packages" / "counters.py"
+    file.parent.mkdir()
+    file.write_text(LIBRARY)
+    return runpy.run_path(str(file))
+
+
+def lines_of_race(path, function):
+    """Race two calls of a function, and return the file and the line of the finding, and those of its timeline."""
+
+    def actor():
+        with connect(path) as connection:
+            function(connection)
+
+    with fencepost.sqlite(path), pytest.raises(fencepost.RaceFound) as found:
+        fencepost.race(actor, actor)
+    diagnostic = found.value.diagnostic
+    locations = [diagnostic.location, *(entry.location for entry in diagnostic.timeline if entry.location)]
+    return {(Path(location.path).name, location.line) for location in locations}
+
+
+def test_a_race_within_one_call_of_a_library_is_shown_at_the_lines_of_that_library(plain_path, library):
+    assert lines_of_race(plain_path, library["increment"]) == {("counters.py", 2), ("counters.py", 3)}
+
+
+def test_a_race_between_two_calls_of_a_library_is_shown_at_the_lines_of_the_user(plain_path, library):
+    def add_one(connection):
+        (value,) = library["fetch"](connection, READ)
+        library["fetch"](connection, "UPDATE counter SET value = ? WHERE id = 1", value + 1)
+
+    start = add_one.__code__.co_firstlineno
+    assert lines_of_race(plain_path, add_one) == {("test_sqlite.py", start + 1), ("test_sqlite.py", start + 2)}

@@ -1,8 +1,9 @@
 """Explains a failing execution with a diagnostic, like those of the gate."""
 
+from collections import defaultdict
 from dataclasses import replace
 
-from fencepost.base.call_sites import raising_stack
+from fencepost.base.call_sites import INSTALLED_PACKAGES, CallStack, raising_stack
 from fencepost.base.text import shorten
 from fencepost.findings import layout, styles
 from fencepost.findings.data_layers import DataLayer
@@ -35,7 +36,7 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog, serial)
     anomaly = conclusion.anomaly
     secrets = Secrets.of(seed, [observation, *serial])
-    timeline = Timeline(observation, secrets)
+    timeline = Timeline(observation, secrets, _adapter_of_library(observation))
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
     schedule = format_schedule(execution.schedule)
 
@@ -70,6 +71,27 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     remarks = [*(layout.Remark("note", note) for note in diagnostic.notes), layout.help_remark(diagnostic)]
     text = styles.plain(layout.diagnostic_lines(diagnostic, remarks=remarks))
     return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)
+
+
+def _adapter_of_library(observation: Observation) -> str | None:
+    """Return the file of the actors if each makes only one call into an installed library, and otherwise None.
+
+    With ``lambda: service.create_session("ann")``, every statement has that same line of the test. So the lines of the
+    library say more, as they do for a check file.
+    """
+    own_stacks_by_actor: defaultdict[int, set[CallStack]] = defaultdict(set)
+    for action in observation.execution.actions:
+        stack = action.request.stack if action.request else ()
+        if not stack:
+            continue
+        if INSTALLED_PACKAGES not in stack[0].path:
+            return None  # the user's own code sends this statement
+        own_stacks_by_actor[action.actor].add(tuple(site for site in stack if INSTALLED_PACKAGES not in site.path))
+
+    if any(len(stacks) > 1 for stacks in own_stacks_by_actor.values()):
+        return None
+    paths = {site.path for (stack,) in own_stacks_by_actor.values() for site in stack}
+    return paths.pop() if len(paths) == 1 else None
 
 
 def _message(conclusion: Conclusion) -> str:

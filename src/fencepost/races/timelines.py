@@ -42,7 +42,9 @@ class _Part(Enum):
 
 
 class Timeline:
-    def __init__(self, observation: Observation, secrets: Secrets | None = None) -> None:
+    """The statements of one execution. ``adapter`` is the path of a file whose lines are the last choice to show."""
+
+    def __init__(self, observation: Observation, secrets: Secrets | None = None, adapter: str | None = None) -> None:
         self.secrets = secrets or Secrets([])
         self._observation = observation
         self._actions = observation.execution.actions
@@ -51,7 +53,7 @@ class Timeline:
             action for action, part in zip(self._actions, self._parts, strict=True) if part is _Part.STATEMENT
         ]
         requests = [action.request for action in statements if action.request]
-        self._locator = Locator(None, [(request.text, request.stack) for request in requests])
+        self._locator = Locator(adapter, [(request.text, request.stack) for request in requests])
 
     def locate(self, stack: CallStack) -> Location | None:
         return self._locator.locate(stack)
