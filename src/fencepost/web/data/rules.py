@@ -10,10 +10,10 @@ class Evidence(Enum):
     """A consequence that a run has shown, from the most convincing to the least."""
 
     STAYS_BROKEN = "an invariant fails, or a later request fails or reports a wrong amount"
-    DOUBLE_GAIN = "two requests pass one check, and gain a second row, secret, login or admission, or exceed a limit"
+    DOUBLE_GAIN = "two requests pass one check, and exceed a limit or both get what only one should, such as a login"
     WRONG_VALUE = "a computed value is wrong, or a state that the application has set is undone"
     REPEATED_EFFECT = "a call, a task or a mail happens too often, or for a transaction that never commits"
-    LOST_DATA = "despite a retry, an amount is missing, or a value that the request has brought or overwritten"
+    LOST_DATA = "even after a retry, an amount is missing, or a submitted or overwritten value is lost"
     FAILED_REQUEST = "two requests deadlock, or one raises an exception although both serial orders accept both"
 
     @property
@@ -56,7 +56,7 @@ class Rule(Enum):
         Rank.NOTE,
         "a mock is only named like an effect; if it is one, list its Python function in fencepost_effects",
     )
-    SHARED_KEY = Rank.NOTE, "each user holds a lock, and the race assumes that two users can send the same new key"
+    SHARED_KEY = Rank.NOTE, "each user holds a lock, and the race needs both to send the same new key or event id"
     ARRANGEMENT = Rank.NOTE, "the test seems to call the function only to prepare its rows"
     CALLER = Rank.NOTE, "a caller of the function makes the same writes, and may protect them or is excluded"
     FIRST_USE = Rank.NOTE, "the race is for a row that is created on first use, which may exist in production"
@@ -64,7 +64,7 @@ class Rule(Enum):
     NO_GAIN = Rank.NOTE, "both are answered as a success, but one has noticed the other and skips its writes"
     SECOND_CLICK = Rank.NOTE, "the second of two identical requests has no effect, and no number or date is wrong"
     REPEATED_DELETE = Rank.NOTE, "two DELETE requests both succeed, and leave the rows of a serial run"
-    SHARED_SESSION = Rank.NOTE, "only the session that two clicks share would have stopped the second one"
+    SHARED_SESSION = Rank.NOTE, "in a serial run, only a value in the user's session stops the second click"
     ATOMIC_CRASH = Rank.NOTE, "a crash leaves all of the rows or none, although the retry then ends differently"
     FAILED_LOGIN = Rank.NOTE, "a login crashes after it has used up something like a one-time code"
     REQUEUED = Rank.NOTE, "a retry queues a task again, or resends a mail, although nothing was rolled back"
@@ -73,7 +73,7 @@ class Rule(Enum):
     CLEAN_REFUSAL = Rank.DISMISSED, "a request is told that it was refused, and leaves nothing behind"
     INCIDENTAL = Rank.DISMISSED, "a serial run has the same responses and rows, but for sessions, new ids and the clock"
     SAME_CAUSE = Rank.DISMISSED, "another race of the request has a finding with the same symptom in the same columns"
-    SAFE_CALLER = Rank.DISMISSED, "each caller of the function makes the same writes under a lock or in a transaction"
+    SAFE_CALLER = Rank.DISMISSED, "each tested caller of the function makes its writes under a lock or in a transaction"
 
     def __init__(self, rank: Rank, description: str) -> None:
         self.rank = rank
