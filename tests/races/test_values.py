@@ -7,11 +7,12 @@ from uuid import UUID
 
 import httpx
 import pytest
+import sqlalchemy.orm
 import starlette.exceptions
 import starlette.responses
 import werkzeug.utils
 
-from fencepost.races.values import Leaf, leaves_of, raised_text
+from fencepost.races.values import Leaf, error_text, leaves_of, raised_text
 
 pytestmark = pytest.mark.unit
 
@@ -134,3 +135,27 @@ def test_what_cannot_be_seen_is_marked():
         cursor = connection.execute("SELECT 1")
         assert leaves_of(cursor) == (Leaf("", "<Cursor>", is_opaque=True),)
         assert cursor.fetchall() == [(1,)]
+
+
+def test_the_error_of_an_autoflush_has_the_message_of_the_database():
+    class Base(sqlalchemy.orm.DeclarativeBase):
+        pass
+
+    class Tag(Base):
+        __tablename__ = "tag"
+        id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+        name = sqlalchemy.Column(sqlalchemy.Text, nullable=False)
+
+    engine = sqlalchemy.create_engine("sqlite://")
+    Base.metadata.create_all(engine)
+    with sqlalchemy.orm.Session(engine) as session:
+        session.add(Tag())
+        with pytest.raises(sqlalchemy.exc.IntegrityError, match="autoflush") as raised:
+            session.query(Tag).count()
+    engine.dispose()
+    assert error_text(raised.value) == "IntegrityError: (sqlite3.IntegrityError) NOT NULL constraint failed: tag.name"
+
+
+@pytest.mark.parametrize("message", ["(no such card)", "(404) no such card (XMAS)\nTry another one."])
+def test_other_parentheses_in_an_error_are_kept(message):
+    assert error_text(ValueError(message)) == f"ValueError: {message.splitlines()[0]}"

@@ -18,6 +18,8 @@ MAX_KEY_LENGTH = 20
 STATUS_PATH = ".status_code"
 
 _ADDRESS = re.compile(r" at 0x[0-9a-f]+")
+_LEADING_REMARKS = re.compile(r"\A(?:\([^()\n]*\)\n)+")
+"""Whole lines in parentheses before a message, as SQLAlchemy's "(raised as a result of Query-invoked autoflush)"."""
 
 
 class Leaf(NamedTuple):
@@ -44,7 +46,8 @@ def leaves_of(value: object) -> tuple[Leaf, ...]:
 
 def error_text(error: BaseException) -> str:
     """Return the type of an exception, and the first line of its message."""
-    message = _ADDRESS.sub("", str(error)).strip().partition("\n")[0]
+    text = _ADDRESS.sub("", str(error)).strip()
+    message = _LEADING_REMARKS.sub("", text).partition("\n")[0]
     name = type(error).__name__
     return f"{name}: {message}" if message else name
 
