@@ -27,11 +27,13 @@ SCHEMA = """
 CREATE TABLE item (id INTEGER PRIMARY KEY, stock INTEGER);
 CREATE TABLE sale (id INTEGER PRIMARY KEY, item INTEGER REFERENCES item, code TEXT);
 CREATE TABLE visit (id INTEGER PRIMARY KEY, at TIMESTAMP DEFAULT CURRENT_TIMESTAMP);
+CREATE TABLE offer (id INTEGER PRIMARY KEY, item INTEGER, shop INTEGER, sold INTEGER);
+INSERT INTO offer VALUES (1, 1, 1, 0), (2, 1, 1, 0);
 INSERT INTO item VALUES (1, 5), (2, 7)"""
 APPEND_TO_CACHE = "append to the cache"
 STEPS = [
-    "SELECT * FROM item",
-    "SELECT * FROM sale",
+    "SELECT * FROM item ORDER BY id",  # without an order, the run could not always resume
+    "SELECT * FROM sale ORDER BY id",
     "UPDATE item SET stock = stock - 1 WHERE id = 1 RETURNING stock",
     "UPDATE item SET stock = stock * 2",
     "INSERT INTO item (stock) VALUES (1) RETURNING id",
@@ -92,7 +94,9 @@ def snapshot():
 @pytest.fixture(scope="module")
 def copy(snapshot, tmp_path_factory):
     with contextlib.closing(Copies(choose_server(None), tmp_path_factory.mktemp("c"))) as copies:
-        yield copies.copy_for(snapshot, lambda _address: OrmSchema())
+        copy = copies.copy_for(snapshot, lambda _address: OrmSchema())
+        copy._client.query("CREATE INDEX ON offer (item, shop)")  # as an ORM would; a snapshot has only unique ones
+        yield copy
 
 
 @pytest.fixture
@@ -137,6 +141,16 @@ def test_the_prefix_may_be_that_of_the_second_actor_but_not_of_another_schedule(
     resumed = bed.run(first, second, schedule=(1,), may_resume=True)
     assert second.replayer.replays == 2
     assert outline_of(resumed) == outline_of(bed.run_anew(first, second, schedule=(1,)))
+
+
+def test_a_request_finds_updated_rows_in_the_order_of_a_whole_run(bed, copy):
+    seller = ActorPart(Script(copy.address, ["UPDATE offer SET sold = 1 WHERE id = 1"]))
+    buyer = ActorPart(Script(copy.address, ["SELECT id, sold FROM offer WHERE item = 1 AND shop = 1 LIMIT 1"]))
+    bed.run(seller)
+    resumed = bed.run(seller, buyer, may_resume=True)
+    assert "(1, 1)" in resumed.outlines[1]  # the index still leads to the first offer
+    assert outline_of(resumed) == outline_of(bed.run_anew(seller, buyer))
+    assert bed.seed.read(bed.seed.contents) == bed.seed.contents
 
 
 def test_a_run_shares_random_values_only_on_request_and_only_once(bed, copy):

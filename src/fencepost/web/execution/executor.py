@@ -16,7 +16,7 @@ from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.database import Contents
 from fencepost.storage.postgres.database import PostgresSeed
 from fencepost.web.execution.actors import ActorPart, ActorResult, Relay, SharedState
-from fencepost.web.execution.prefixes import EndState, Prefixes, is_resumable
+from fencepost.web.execution.prefixes import EndState, Prefixes, Resumption, is_resumable
 
 
 class ReplayExecutor(Executor):
@@ -64,17 +64,25 @@ class ReplayExecutor(Executor):
     def _execute(self, choose: Chooser, only: Collection[int] | None) -> Execution:
         parts = self._parts_of(self.actors if only is None else only)
         resumption = self._prefixes.take(parts, choose) if self._resumes_this_run else None
-        if resumption is None:
-            self._skipped_s = 0
-            self._shared = SharedState()
-            return super()._execute(choose, only)
+        if resumption is not None:
+            rest = self._resume(resumption)
+            execution = resumption.joined_with(rest)
+            if not resumption.may_have_misled(rest):
+                return execution
+            self._seed.restore(self._written_tables(step.footprint for step in execution.steps))
+        self._skipped_s = 0
+        self._shared = SharedState()
+        return super()._execute(choose, only)
+
+    def _resume(self, resumption: Resumption) -> Execution:
+        """Put back what a prefix has left, and run the last actor."""
         end_state = resumption.end_state
         self._first.replayer.discard_written_files()  # those of the last run; the prefix has written none
         self._seed.resume(end_state.changed, end_state.drawn_ids)
         self._skipped_s = end_state.elapsed_s
         self._shared = end_state.shared.copy()
         self._shared.started = time.monotonic() - end_state.elapsed_s
-        return resumption.joined_with(super()._execute(without_preemption, [resumption.actor]))
+        return super()._execute(without_preemption, [resumption.actor])
 
     def _checked(self, observation: Observation, changed: Contents) -> Observation:
         self._keep_as_prefix(observation, changed)  # first, since an invariant may write to a cache

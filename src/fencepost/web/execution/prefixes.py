@@ -7,7 +7,8 @@ The copy therefore gets the rows that the prefix has left, and only the added re
 Invariants
 ----------
 - A resumed run has the steps, the results and the rows that a whole run could have had. So a run is a prefix only if
-  all that it has left can be put back; see ``is_resumable``.
+  all that it has left can be put back; see ``is_resumable``. The order of updated rows cannot, so a resumed run that
+  has read it is discarded; see ``Resumption.may_have_misled``.
 - Two runs that are compared to tell random values from constants share no prefix. So a run resumes only if its caller
   allows that, and a prefix is resumed only once with each request.
 
@@ -23,9 +24,10 @@ Rejected alternatives
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from fencepost.races.statements import statements_of
 from fencepost.schedules.clock import TimeUse
 from fencepost.schedules.executions import Execution, Step
-from fencepost.schedules.footprints import OPAQUE
+from fencepost.schedules.footprints import OPAQUE, Space
 from fencepost.schedules.strategies import Chooser
 from fencepost.storage.database import Contents
 from fencepost.web.execution.actors import ActorPart, SharedState
@@ -63,6 +65,20 @@ class Resumption:
     beginning: Execution
     end_state: EndState
     actor: int
+
+    def may_have_misled(self, rest: Execution) -> bool:
+        """Return whether the last actor has read the order of rows that a whole run might have left in another order.
+
+        An update moves a row to the end of its table, but may leave its place in an index as it is. A table that is
+        filled anew has the same order in both. So ``WHERE product = 1 LIMIT 1`` finds the updated row in a whole run,
+        but the next row in a resumed one.
+        """
+        statements = [each for actor in self.beginning.outcomes for each in statements_of(self.beginning, actor)]
+        updated = {region.name for statement in statements for region in statement.effects.updates}
+        reordered = {table for table, rows in self.end_state.changed.items() if table in updated and len(rows) > 1}
+        accesses = {access for step in rest.steps for access in step.footprint}
+        order_reads = {access.region.name for access in accesses if access.space is Space.ORDER and not access.writes}
+        return bool(reordered) and (OPAQUE in accesses or not reordered.isdisjoint(order_reads))
 
     def joined_with(self, rest: Execution) -> Execution:
         outcomes = dict(sorted((self.beginning.outcomes | rest.outcomes).items()))
