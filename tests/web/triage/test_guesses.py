@@ -160,5 +160,17 @@ def test_a_finding_that_rests_on_a_guess_is_a_note(project):
 
 
 @pytest.mark.integration
+def test_a_rival_that_only_its_borrowed_session_stops_gives_a_note(project):
+    outcome = project("django_guesses").run("test_accounts.py")
+    of_rivals = [each for each in outcome.report["findings"] if each["scenario"] == "rival"]
+    assert {(each["endpoints"][0], each["rule"]) for each in of_rivals} == {
+        ("POST /change_password", "shared-session"),
+        ("POST /leave_staff", "shared-session"),  # with all three members of the staff
+        ("POST /leave_staff", "harm"),  # with the last two
+    }
+    assert outcome.symptoms() == {"POST /leave_staff": {"accepted-twice"}}
+
+
+@pytest.mark.integration
 def test_the_code_under_test_does_not_notice_that_it_is_recorded(project):
     assert "5 passed" in project("django_guesses").run("test_observers.py").output

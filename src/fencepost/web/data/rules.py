@@ -64,7 +64,7 @@ class Rule(Enum):
     NO_GAIN = Rank.NOTE, "both are answered as a success, but one has noticed the other and skips its writes"
     SECOND_CLICK = Rank.NOTE, "the second of two identical requests has no effect, and no number or date is wrong"
     REPEATED_DELETE = Rank.NOTE, "two DELETE requests both succeed, and leave the rows of a serial run"
-    SHARED_SESSION = Rank.NOTE, "in a serial run, only a value in the user's session stops the second click"
+    SHARED_SESSION = Rank.NOTE, "in a serial run, only a value in the user's session stops the second request"
     ATOMIC_CRASH = Rank.NOTE, "a crash leaves all of the rows or none, although the retry then ends differently"
     FAILED_LOGIN = Rank.NOTE, "a login crashes after it has used up something like a one-time code"
     REQUEUED = Rank.NOTE, "a retry queues a task again, or resends a mail, although nothing was rolled back"

@@ -344,6 +344,5 @@ class RequestRace:
             if tables & changed:
                 return False
             if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
-                run = self.testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
-                return baseline.accepts_both(run)
+                return baseline.accepts_both_with_pause(statement.ended + 1)
         return False

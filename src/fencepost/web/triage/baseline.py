@@ -188,6 +188,11 @@ class SerialBaseline:
     def accepts_too_many(self, run: RequestRun) -> bool:
         return self.accepts_both(run) and self.refuses_second
 
+    def accepts_both_with_pause(self, steps: int) -> bool:
+        """Return whether both requests are accepted if A takes so many steps, and then waits until B has ended."""
+        testbed = self.alone[0].testbed
+        return self.accepts_both(testbed.run(*self.parts, schedule=(0,) * steps + (1,)))
+
     def logs_in_too_often(self, run: RequestRun) -> bool:
         return run.logins > self.serial[0].logins
 

@@ -90,6 +90,14 @@ class Contention:
         return self.twin is not None and self.twin.shares_only_new_key(rows, Usage.of(self.once, rows))
 
     @property
+    def borrows_session(self) -> bool:
+        """Whether the rival is for a sibling of the user's own row, and so is another user with the same session."""
+        if self.rival is None or self.kind is not RivalKind.SIBLING:
+            return False
+        rows = RowGraph.before(self.once)
+        return requesting_user(rows, Usage.of(self.once, rows)) in self.rival.originals
+
+    @property
     def name(self) -> str:
         """A description, such as ``two users with product.stock set to 1``."""
         who = _WHO[self.kind]

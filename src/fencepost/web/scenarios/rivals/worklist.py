@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from fencepost.web.data.findings import Scenario
+from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.data.results import Competition, Skip
 from fencepost.web.data.rules import Rule
 from fencepost.web.execution.database.copies import Copy
@@ -151,7 +152,11 @@ class Worklist:
         self._raced.add(contention.competition)
         if contention.scenario is Scenario.RIVAL:  # also with a scarcity
             self._raced.add(Competition.RIVAL)
-        self._raced_kinds.add(contention.kind)
+        if races and contention.borrows_session and _is_refused_despite_rows(races[0].baseline):
+            # The kind stays open, since its next rival may have rows that do refuse a second request.
+            races = [_blamed_on_session(race) for race in races]
+        else:
+            self._raced_kinds.add(contention.kind)
         if contention.shares_only_new_key:
             races = [replace(race, harm=replace(race.harm, rule=Rule.SHARED_KEY)) for race in races]
         new = [race for race in races if not self._is_known(contention, race.harm)]
@@ -182,3 +187,26 @@ class Worklist:
                 for measure in wrong or {Measure(race.harm.subject)}:
                     if not plenty.refuses_second({measure.table}):
                         self._settled.add(measure)
+
+
+def _is_refused_despite_rows(baseline: SerialBaseline) -> bool:
+    """Return whether a serial run refuses the second request, although the rows that the first one leaves allow it.
+
+    A change of password replaces the session, which logs out a rival that has borrowed it. To show that, A loads the
+    session, but reads none of B's tables until B has ended. A rule such as "one admin must remain" still refuses A.
+    """
+    if not baseline.refuses_second:
+        return False
+    of_a, of_b = baseline.alone
+    tables = of_b.observation.changed_tables - SESSION_TABLES
+    first_use = min((each.began for each in of_a.statements if each.effects.tables & tables), default=0)
+    with of_a.testbed.ignoring_obstacle(baseline.parts):
+        return baseline.accepts_both_with_pause(first_use)
+    return False
+
+
+def _blamed_on_session(race: HarmfulRace) -> HarmfulRace:
+    """Return a race as a note if it accepts both requests, as two sessions would. A broken invariant stays an error."""
+    if race.harm.invariant or not race.baseline.accepts_both(race.run):
+        return race
+    return replace(race, harm=race.harm.lowered(Rule.SHARED_SESSION))

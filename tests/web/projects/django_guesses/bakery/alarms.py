@@ -1,8 +1,10 @@
 """Correct code that a guess would report, and its counterparts with a bug."""
 
+from django.contrib import auth
+from django.contrib.auth.models import User
 from django.db import transaction
 from django.db.models import F
-from django.http import HttpResponse
+from django.http import HttpResponse, HttpResponseRedirect
 
 from bakery import outside
 from bakery.models import Account, Batch, Cake, Event, Till
@@ -42,3 +44,25 @@ def next_number():
 def buy_cake():
     if Cake.objects.select_for_update().get().stock > 0:
         Cake.objects.update(stock=F("stock") - 1)
+
+
+def _change_own_account(request, *, is_staff):
+    """Set a new password, which replaces the session. One member of the staff must remain."""
+    user = request.user = auth.get_user(request)
+    if not user.is_authenticated:
+        return HttpResponseRedirect("/login")
+    if User.objects.filter(is_staff=True).count() < 2 and not is_staff:
+        return HttpResponse(status=409)
+    user.password = request.POST["password"]
+    user.is_staff = is_staff
+    user.save(update_fields=["password", "is_staff"])
+    auth.update_session_auth_hash(request, user)
+    return HttpResponse()
+
+
+def change_password(request):
+    return _change_own_account(request, is_staff=True)
+
+
+def leave_staff(request):
+    return _change_own_account(request, is_staff=False)
