@@ -172,5 +172,14 @@ def test_a_rival_that_only_its_borrowed_session_stops_gives_a_note(project):
 
 
 @pytest.mark.integration
+def test_a_mail_to_another_recipient_is_not_said_to_be_sent_twice(project):
+    findings = project("django_guesses").run("test_mails.py").report["findings"]
+    assert {each["message"] for each in findings if each["symptom"] == "mail-twice"} == {
+        "if POST /mail_baker_again is sent twice at once, a mail is sent twice",
+        "if POST /mail_apprentice is sent twice at once, a mail is sent that a run without the race does not send",
+    }
+
+
+@pytest.mark.integration
 def test_the_code_under_test_does_not_notice_that_it_is_recorded(project):
     assert "5 passed" in project("django_guesses").run("test_observers.py").output

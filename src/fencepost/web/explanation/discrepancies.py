@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Difference
 from fencepost.findings.kinds import Symptom
+from fencepost.findings.traces import EffectCall
 from fencepost.web.data.findings import Consequence
 from fencepost.web.data.units import UnitKind
 from fencepost.web.execution.changes import DATE, NULL, NUMBER, Change, ChangeType, inserted_tables
@@ -42,7 +43,17 @@ def discrepancy_of_race(race: HarmfulRace) -> Discrepancy:
             return True
         return harm.proof is not None and values.is_computed(change, baseline.alone, baseline.repeats.values())
 
-    return discrepancy(harm, run, reference, WITHOUT_RACE, is_amount)
+    found = discrepancy(harm, run, reference, WITHOUT_RACE, is_amount)
+    if harm.symptom is Symptom.MAIL_TWICE and harm.effect and _happens_once(harm.effect.call, run):
+        return replace(found, phrase=f"a mail is sent that {WITHOUT_RACE} does not send")
+    return found
+
+
+def _happens_once(call: EffectCall, run: RequestRun) -> bool:
+    """Return whether a run has no second call with these arguments, such as the recipients of a mail."""
+    stable = run.testbed.effect_rules.stable_arguments
+    calls = [stable(each) for of_actor in run.effect_calls for each in of_actor]
+    return calls.count(stable(call)) == 1
 
 
 def discrepancy(

@@ -2,12 +2,13 @@
 
 from django.contrib import auth
 from django.contrib.auth.models import User
+from django.core.mail import send_mail
 from django.db import transaction
 from django.db.models import F
 from django.http import HttpResponse, HttpResponseRedirect
 
 from bakery import outside
-from bakery.models import Account, Batch, Cake, Event, Till
+from bakery.models import Account, Batch, Cake, Event, Oven, Till
 
 
 @transaction.atomic
@@ -66,3 +67,22 @@ def change_password(request):
 
 def leave_staff(request):
     return _change_own_account(request, is_staff=False)
+
+
+def _bake_and_tell(substitute):
+    """Mail the baker, and also the substitute if another request is under way."""
+    Oven.objects.update(trays=F("trays") - 1)
+    is_busy = Oven.objects.get().trays < 4
+    Oven.objects.update(trays=F("trays") + 1, loaves=F("loaves") + 1)
+    send_mail("Bread", "It is ready.", None, ["baker@example.com"])
+    if is_busy:
+        send_mail("Bread", "It is ready.", None, [substitute])
+    return HttpResponse()
+
+
+def mail_baker_again(request):
+    return _bake_and_tell("baker@example.com")
+
+
+def mail_apprentice(request):
+    return _bake_and_tell("apprentice@example.com")
