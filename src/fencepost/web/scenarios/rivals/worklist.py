@@ -200,9 +200,10 @@ def _is_refused_despite_rows(baseline: SerialBaseline) -> bool:
     of_a, of_b = baseline.alone
     tables = of_b.observation.changed_tables - SESSION_TABLES
     first_use = min((each.began for each in of_a.statements if each.effects.tables & tables), default=0)
+    rows_allow_both = False
     with of_a.testbed.ignoring_obstacle(baseline.parts):
-        return baseline.accepts_both_with_pause(first_use)
-    return False
+        rows_allow_both = baseline.accepts_both_with_pause(first_use)
+    return rows_allow_both  # noqa: RET504 - an obstacle skips the assignment
 
 
 def _blamed_on_session(race: HarmfulRace) -> HarmfulRace:
