@@ -10,12 +10,13 @@ from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import explore
-from fencepost.gate.results import SHORT, Check, Result, Status, Variants, Verdict
+from fencepost.gate.results import Check, Result, Status, Variants, Verdict
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import DATABASE_VARIABLE
 from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.threads import FIRST_MOMENT
 from fencepost.model.explore import InvariantViolated
 from fencepost.storage.guard.callers import raising_line_if_known
 
@@ -53,7 +54,7 @@ def _explore(target: Target) -> list[str]:
 
 def _suggest_threads(runner: Runner) -> None:
     """Point out the option ``THREADS`` if a handle can be used from a second thread."""
-    result = runner.run(Check("threads", SHORT))
+    result = runner.run(Check("threads", FIRST_MOMENT))
     # If a second thread cannot use the handle, the check is skipped before it counts anything.
     if result.stats or result.status is Status.FAILED:
         print("", explore.SUGGEST_THREADS, sep="\n")

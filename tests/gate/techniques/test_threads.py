@@ -5,7 +5,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, Status
 from fencepost.gate.techniques.crowd.technique import CALLS
-from fencepost.gate.techniques.threads import RIVAL_CALLS
+from fencepost.gate.techniques.threads import FIRST_MOMENT, RIVAL_CALLS
 from tests.check_files import write_check_file
 from tests.cli.helpers import INBOX
 from tests.gate.techniques.counters import counter
@@ -72,8 +72,17 @@ def test_a_handle_with_a_lock_passes(part, tmp_path):
     assert result.stats[RIVAL_CALLS] > 0
 
 
-def test_a_handle_that_refuses_a_second_thread_is_skipped(tmp_path):
-    result = check_threads(tmp_path, counter(lock=NO_LOCK, check_same_thread=True), "add")
+def test_the_first_moment_takes_no_more_trials_in_a_longer_call(tmp_path):
+    more_moments = replace_once(counter(), "return counter.add(number)", "len(''); return counter.add(number)")
+    short = check_threads(tmp_path, counter(), FIRST_MOMENT)
+    long = check_threads(tmp_path, more_moments, FIRST_MOMENT)
+    assert_passed(long)
+    assert long.stats[RIVAL_CALLS] == short.stats[RIVAL_CALLS] > 0
+
+
+@pytest.mark.parametrize("part", ["add", FIRST_MOMENT])
+def test_a_handle_that_refuses_a_second_thread_is_skipped(part, tmp_path):
+    result = check_threads(tmp_path, counter(lock=NO_LOCK, check_same_thread=True), part)
     assert result.status is Status.SKIPPED
     assert result.message == "the handle cannot be used from a second thread"
 

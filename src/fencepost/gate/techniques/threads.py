@@ -34,6 +34,8 @@ ROUNDS = 4  # each round draws new rivals
 RACES_PER_ROUND = 40  # at full speed, the calls rarely overlap, so try many times
 MIN_OVERLAPS = RACES_PER_ROUND * ROUNDS // 2  # fewer calls than this overlap by accident, even on one CPU
 FULL_SPEED = "full speed"
+FIRST_MOMENT = "first moment"
+"""A part for ``fencepost explore``. It shows only whether a second thread can use the handle at all."""
 SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
 
 RIVAL_CALLS = Stat("calls in another thread", plural="concurrent calls", singular="concurrent call")
@@ -48,14 +50,15 @@ class Threads(Technique):
 
     def run(self, context: CheckContext) -> None:
         at_full_speed = context.part == FULL_SPEED
+        scenarios = context.short_scenarios if context.part in (FULL_SPEED, FIRST_MOMENT) else context.scenarios
         with context.session as session:
-            scenarios = context.short_scenarios(MAX_SCENARIOS) if at_full_speed else context.scenarios(MAX_SCENARIOS)
-            for scenario in scenarios:
+            for scenario in scenarios(MAX_SCENARIOS):
                 if context.target.model.between(scenario.before, scenario.call):
                     continue  # the call commits more than once, so it is not atomic: ``interleave`` checks it
                 if at_full_speed and _overlaps_at_full_speed(context, scenario):
                     continue
-                _race_at_each_moment(context, scenario, moments_of(session, scenario))
+                moments = moments_of(session, scenario)
+                _race_at_each_moment(context, scenario, moments[:1] if context.part == FIRST_MOMENT else moments)
 
 
 def _overlaps_at_full_speed(context: CheckContext, scenario: Scenario) -> bool:
