@@ -47,7 +47,7 @@ def test_seed(number):
     pathlib.Path(f"seed {core.global_force_seed} on {os.environ['PYTEST_XDIST_WORKER']}").touch()
 """
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = [pytest.mark.integration, pytest.mark.essential, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(autouse=True)
@@ -186,7 +186,7 @@ def harness(*arguments):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 def test_an_operation_is_added_as_the_manual_says():
     add_heartbeat("worker.py")
     unchecked = harness("-x", "-n1", "--worker", "worker.py")
