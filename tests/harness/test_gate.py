@@ -47,6 +47,7 @@ def test_seed(number):
     pathlib.Path(f"seed {core.global_force_seed} on {os.environ['PYTEST_XDIST_WORKER']}").touch()
 """
 
+# Some tests run most of the harness, which can come near the default timeout on a busy machine.
 pytestmark = [pytest.mark.integration, pytest.mark.essential, pytest.mark.timeout(600)]
 
 
