@@ -14,7 +14,7 @@ has written everything before each call, as it normally has for data that is a m
 import contextlib
 import itertools
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.building_blocks.strace import require_strace
@@ -37,6 +37,7 @@ from fencepost.gate.techniques.power_cut.outages import (
 )
 from fencepost.gate.techniques.power_cut.simulator import SimulatedDisk
 from fencepost.gate.violations.violation import Violation
+from fencepost.model.base import Call
 from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
 
@@ -68,6 +69,9 @@ class PowerLoss(ScenarioTechnique):
         with context.session as session:
             calls = list(itertools.islice(random_writes(context.target.model.large, context.random.choice), MAX_CALLS))
             _check(context, record_calls(session, calls, reopens=True), first_call=0)
+            if context.target.options.power_cut is PowerCut.DURABLE:  # each operation must keep that promise
+                for others in _calls_of_other_writers(context, calls):
+                    _check(context, record_calls(session, others), first_call=0)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         """Lose power during the scenario's call, which is cancelled, or during the next call on the same handle."""
@@ -78,6 +82,15 @@ class PowerLoss(ScenarioTechnique):
         if next_call := trial.choose_next_call():
             calls.append(next_call)
         _check(context, record_calls(context.session, calls), first_call=len(scenario.prefix) + 1)
+
+
+def _calls_of_other_writers(context: CheckContext, calls: Sequence[Call]) -> Iterator[list[Call]]:
+    """Yield a short sequence that ends in a write, for each operation that can write and is not among these calls."""
+    covered = {call.function for call in calls}
+    for scenario in context.exploration.scenarios:
+        if scenario.changes_state and scenario.call.function not in covered:
+            covered.add(scenario.call.function)
+            yield [*scenario.prefix, scenario.call]
 
 
 def _check(context: CheckContext, run: RecordedRun, first_call: int) -> None:
