@@ -1,7 +1,7 @@
 """The command of ``tox run -e gate``: first ``python -m stateful_tests``, and then the engine, with one seed.
 
-The arguments are those of ``fencepost gate``. If the harness passes, the engine prints its report as usual. If not, the
-engine has usually found the same bug many times, so each of its errors gets only a line.
+The arguments are those of ``fencepost gate``, and ``--widen``. If the harness passes, the engine prints its report as
+usual. If not, the engine has usually found the same bug many times, so each of its errors gets only a line.
 """
 
 import argparse
@@ -26,6 +26,7 @@ from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES
 from stateful_tests import __main__ as harness
+from stateful_tests.parts import WIDEN_OPTION, WRONG_MODEL
 
 ENGINE = (sys.executable, "-P", "-m", "fencepost", "gate")
 README_TOX = ".venv/bin/tox"  # the README does not activate that environment
@@ -36,7 +37,7 @@ ENGINE_HEADLINE = re.compile(r"error(\[.*?\])?: ")
 
 def main(all_words: list[str]) -> int:
     """Run the gate, and return its exit status."""
-    seed, words = take_seed(all_words)
+    seed, widen, words = take_own_options(all_words)
     words = words or ["--strict"]
     _, arguments, config = parse_command_line(["gate", *words])
     options = GateOptions.from_arguments(arguments, config)
@@ -46,16 +47,19 @@ def main(all_words: list[str]) -> int:
         print(one_line(f"note: if a database driver or a framework is missing, run: {command}"), flush=True)
     targets = [] if selects_checks(options) else harness_targets(options)
     if not targets:
+        if widen:
+            raise ConfigError("--widen is for the harness, but these arguments run only the engine")
         become_engine(words if seed is None else [f"--seed={seed}", *words])
 
     if seed is None:
         seed = random_seed() if options.seed is None else options.seed
     words = [f"--seed={seed}", *words]
     create_results_directory(Path(options.results))
-    if harness.main(harness_arguments(options, targets, seed), printable) == harness.EXIT_PASSED:
+    report = harness.run_command([*harness_arguments(options, targets, seed), f"--widen={widen}"], printable)
+    if not report.failures:
         become_engine(words)
 
-    if options.exit_first:
+    if options.exit_first or report.reason_to_stop == WRONG_MODEL:
         # The engine would have replaced this file. Left in place, it could say "valid" about an earlier run.
         Path(options.results, verdict_json.FILE_NAME).unlink(missing_ok=True)
         status = Verdict.INVALID.exit_status
@@ -67,12 +71,13 @@ def main(all_words: list[str]) -> int:
     return verdict.exit_status
 
 
-def take_seed(words: list[str]) -> tuple[int | None, list[str]]:
-    """Return the seed, under either of its names, and the other arguments."""
+def take_own_options(words: list[str]) -> tuple[int | None, int, list[str]]:
+    """Return the seed, under either of its names, the value of ``--widen``, and the other arguments."""
     parser = argparse.ArgumentParser(prog="tox run -e gate --", add_help=False, allow_abbrev=False)
     parser.add_argument("--seed", "--hypothesis-seed", type=int)
+    parser.add_argument("--widen", **WIDEN_OPTION)
     known, others = parser.parse_known_args(words)
-    return known.seed, others
+    return known.seed, known.widen, others
 
 
 def checks_other_files(options: GateOptions) -> bool:

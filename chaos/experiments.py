@@ -16,9 +16,10 @@ from unittest import mock
 
 from chaos.process import TIMEOUT_S, Failure, Paused, Process, Raised, Result, Returned
 from chaos.servers import HOST, Publisher, Receiver, post, running
-from chaos.targets import Call, Fault, Target, Worker
+from chaos.targets import Fault, Target, Worker
 from chaos.trial import Trial, new_trial
 from model.arguments import History
+from model.calls import Call, Transition
 from model.operations import Operation
 
 MAX_WALK_LENGTH = 20
@@ -71,7 +72,7 @@ def _random_calls_ending_in(wanted: Operation, target: Target, random: Random) -
         for _ in range(random.randint(0, MAX_WALK_LENGTH)):
             operation = random.choice([each for each in transactions if each.is_worth_trying(history)])
             call = Call.pick(operation, history, random.choice)
-            advanced = target.advance(history, call)
+            advanced = Transition(history, call).next_history()
             if advanced.state != history.state:
                 calls.append(call)
                 history = advanced

@@ -9,7 +9,9 @@ from itertools import zip_longest
 from pathlib import Path
 
 from chaos.process import Failure, Process, Raised, Result, Returned, start_process, uninterrupted
-from chaos.targets import Call, State, Target
+from chaos.targets import Target
+from model.calls import Call, predict
+from model.tables import State
 
 DATABASE_NAME = "chaos.db"
 
@@ -49,7 +51,7 @@ class Trial:
 
     def apply_to_model(self, call: Call) -> object:
         """Advance the model by a call, and return the result that the call must have."""
-        self.state, result = self.target.predict(self.state, call)
+        self.state, result = predict(self.state, call)
         return result
 
     def check_call(self, process: Process, call: Call) -> None:
@@ -71,7 +73,7 @@ class Trial:
         """Compare the committed rows with the model's."""
         try:
             actual = self.target.read_committed(self.database)
-        except (sqlite3.Error, TypeError) as error:  # TypeError: a table has the wrong number of columns
+        except sqlite3.Error as error:
             raise Failure(f"cannot read the tables: {error}") from None
         for table in self.state._fields:
             for actual_row, expected_row in zip_longest(getattr(actual, table), getattr(self.state, table)):

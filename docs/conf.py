@@ -1,12 +1,13 @@
 """Sphinx configuration. Build the site with ``tox run -e docs``."""
 
 project = html_title = "Fencepost"
-extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
+extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinxcontrib.mermaid"]
 html_theme = "furo"
 html_show_copyright = False
 html_static_path = ["_static"]
 html_css_files = ["tables.css"]
 myst_heading_anchors = 4
+myst_fence_as_directive = ["mermaid"]  # GitHub draws such a block, too
 
 add_module_names = False
 autodoc_member_order = "bysource"

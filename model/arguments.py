@@ -1,7 +1,7 @@
 """The arguments of the operations: which values each allows, and which of them are worth trying after a history.
 
 The first option of an argument is the plainest, so a failure shrinks toward it. An option that is listed twice is
-chosen twice as often.
+chosen twice as often. The model check tries all combinations, so most arguments also have a few small values for it.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,9 +24,9 @@ class History(NamedTuple):
     def jobs(self, *statuses: str) -> list[worker.Job]:
         return [job for job in self.state.jobs if job.status in statuses]
 
-    def at(self, now_ms: int | None) -> "History":
-        """Return the history at the time of a call, which need not have one."""
-        return self if now_ms is None else self._replace(now_ms=now_ms)
+    def at(self, *times: int) -> "History":
+        """Return the history after these readings of the clock. A call may have none, or several."""
+        return History(self.state, times[-1], self.tickets) if times else self
 
     def followed_by(self, state: Any) -> "History":
         leases = _current_tickets(state) if isinstance(state, worker.State) else []
@@ -44,6 +44,8 @@ class Kind(Enum):
 Allowed = range | tuple[str, ...] | Kind | Mapping[str, "Allowed"]
 """The values that the contract allows: integers, certain strings, a kind, or a dict with these keys."""
 
+Options = Callable[[History], Sequence[Any]]
+
 
 class Argument(NamedTuple):
     """A parameter of an operation. A name with a dot, such as ``event.id``, stands for a key of a dict."""
@@ -51,10 +53,24 @@ class Argument(NamedTuple):
     name: str
     allowed: Allowed | None
     """None if the program has no such parameter, or need not validate it."""
-    options: Callable[[History], Sequence[Any]]
+    options: Options
+    few: Options | None = None
+    """The values for the model check. By default, these are the options."""
+
+    @property
+    def is_ticket(self) -> bool:
+        return self.allowed is TICKETS
+
+    def few_options(self, history: History) -> Sequence[Any]:
+        return self.few(history) if self.few else distinct(self.options(history))
 
 
-def one_of(*options: object) -> Callable[[History], Sequence[Any]]:
+def distinct(options: Sequence[Any]) -> list[Any]:
+    """Return each option once. A set would take 1 for True."""
+    return list({(type(option), option): option for option in options}.values())
+
+
+def one_of(*options: object) -> Options:
     return lambda _history: options
 
 
@@ -126,9 +142,33 @@ def _ids_to_enqueue(history: History) -> list[str]:
     return [*unused[:2], *known[-2:]]
 
 
+def _few_ids_to_enqueue(history: History) -> list[str]:
+    """Return the first id that is not in the queue, and those that are. So the id of a removed job is used again."""
+    return [_ids_to_enqueue(history)[0], *(job.id for job in history.state.jobs)]
+
+
+def _ids(history: History) -> list[str]:
+    """Return the id of each job, and one that no job has."""
+    return [*(job.id for job in history.state.jobs), "id"]
+
+
 def _ids_to_redrive(history: History) -> list[str]:
-    """Return mostly the ids of dead jobs, but also those of the other jobs, and one that no job has."""
-    return [job.id for job in history.jobs("dead")] * 4 + [job.id for job in history.state.jobs] + ["id"]
+    """Return mostly the ids of dead jobs."""
+    return [job.id for job in history.jobs("dead")] * 4 + _ids(history)
+
+
+def _few_owners(history: History) -> list[str]:
+    """Return the names of two workers. Until one of them has had a lease, the two are interchangeable."""
+    return ["v", "w"] if history.tickets else ["v"]
+
+
+def _present(history: History) -> list[int]:
+    return [history.now_ms]
+
+
+def _ends_of_sending(history: History) -> list[int]:
+    """Return times around the claim, and around the end of the plainest lease."""
+    return [max(0, history.now_ms + elapsed_ms) for elapsed_ms in (0, 1, -1, 4, 5)]
 
 
 def _edits(history: History) -> list[tuple[str, str, int]]:
@@ -141,25 +181,29 @@ def _edits(history: History) -> list[tuple[str, str, int]]:
     return edits
 
 
-NEW_ID = Argument("event.id", Kind.IDENTIFIER, _ids_to_enqueue)
-QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000))
-NOW = Argument("now_ms", TIMES, _moments)
-TTL = Argument("ttl_ms", DURATIONS, one_of(20, 60_000, 1))
-MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 3, 16))
-OWNER = Argument("owner", Kind.IDENTIFIER, one_of("v", "w"))
-LEASE = Argument("lease_ms", DURATIONS, lambda history: [5, 1, 60_000, *_durations(history, DURATIONS)])
-TICKET = Argument("ticket", TICKETS, _tickets)
+NEW_ID = Argument("event.id", Kind.IDENTIFIER, _ids_to_enqueue, few=_few_ids_to_enqueue)
+QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000), few=one_of(5))
+NOW = Argument("now_ms", TIMES, _moments, few=_present)
+TTL = Argument("ttl_ms", DURATIONS, one_of(20, 60_000, 1), few=one_of(3))
+MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 3, 16), few=one_of(2))
+OWNER = Argument("owner", Kind.IDENTIFIER, one_of("v", "w"), few=_few_owners)
+LEASE = Argument("lease_ms", DURATIONS, lambda past: [5, 1, 60_000, *_durations(past, DURATIONS)], few=one_of(1, 2))
+TICKET = Argument("ticket", TICKETS, _tickets, few=lambda past: past.tickets)
 OUTCOME = Argument("outcome", OUTCOMES, one_of("retry", "ok", "permanent"))
-DELAY = Argument("delay_ms", DELAYS, lambda history: [0, 2, 60_000, *_durations(history, DELAYS)])
-DEAD_ID = Argument("job_id", Kind.IDENTIFIER, _ids_to_redrive)
-NOTE = Argument("note", Kind.IDENTIFIER, one_of("why", "other"))
-CHANGE = Argument("change", None, _edits)
-JITTER = Argument("jitter", Kind.RATIO, one_of(0, 0.01, 0.02, 1))  # the small ones end before a deadline
+DELAY = Argument("delay_ms", DELAYS, lambda past: [0, 2, 60_000, *_durations(past, DELAYS)], few=one_of(0, 1))
+JOB_ID = Argument("job_id", Kind.IDENTIFIER, _ids)
+DEAD_ID = Argument("job_id", Kind.IDENTIFIER, _ids_to_redrive, few=_ids)
+NOTE = Argument("note", Kind.IDENTIFIER, one_of("why", "other"), few=one_of("why"))
+CHANGE = Argument("change", None, _edits, few=one_of())  # the model check is about the program, not an operator's SQL
+JITTER = Argument("jitter", Kind.RATIO, one_of(0, 0.01, 0.02, 1), few=one_of(0))  # the small ones end before a deadline
 
 # What the two callbacks of run_once return.
-CLAIM_TIME = Argument("claim_ms", TIMES, _moments)
-RESPONSE = Argument("response", None, one_of(True, None, 1, "Retryable", "Permanent", "KeyError"))
-FINISH_TIME = Argument("finish_ms", TIMES, lambda history: [max(0, history.now_ms + ms) for ms in (0, 1, -1, 4, 5)])
+CLAIM_TIME = Argument("claim_ms", TIMES, _moments, few=_present)
+RESPONSE = Argument("response", None, one_of(True, None, 1, "Retryable", "Permanent", "KeyError"), few=one_of(True))
+FINISH_TIME = Argument("finish_ms", TIMES, _ends_of_sending, few=_present)
+
+CLOCK_READINGS = (NOW.name, CLAIM_TIME.name, FINISH_TIME.name)
+"""The parameters that say what time it is. Others may hold a time, too, such as the cutoff of a purge."""
 
 # The event receiver
 

@@ -117,22 +117,3 @@ def parse_line(line: bytes) -> Entry | None:
         return None
     event = Entry(seq=int(match[1]), delta=int(match[2]))
     return event if abs(event.delta) <= MAX_DELTA else None
-
-
-# Invariants
-
-
-def checkpoint_matches_ledger(state: State) -> bool:
-    """Check that the checkpoint holds the last seq and the sum of the ledger."""
-    total = sum(entry.delta for entry in state.ledger)
-    return state.checkpoint == (Checkpoint(last=len(state.ledger) - 1, total=total),)
-
-
-def ledger_only_grows(before: State, after: State) -> bool:
-    """Check that no event was changed or removed."""
-    return after.ledger[: len(before.ledger)] == before.ledger
-
-
-def is_in_ledger(state: State, line: bytes) -> bool:
-    """Check that the event of a line is stored, as it must be before the line is acknowledged."""
-    return parse_line(line) in state.ledger

@@ -1,16 +1,18 @@
 """The operations of both programs, each declared once.
 
-The rules of the state machines, the properties of transactions and arguments, and the chaos experiments all derive
-from these two tables.
+The model check, the rules of the state machines, the properties of transactions and arguments, the chaos experiments
+and the checks of Fencepost's engine all derive from these two tables.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 from . import arguments as arg
 from . import client, worker
 from .arguments import Argument, History
+from .tables import State, renumbered
 
 Choose = Callable[[Sequence[Any]], Any]
 """Returns one of the options. Behind it is Hypothesis, or a random generator."""
@@ -29,7 +31,7 @@ class Operation:
     hooks: Mapping[str, bool] = field(default_factory=dict)
     """The fault hooks, in order, and what becomes of the change after a crash at each."""
     needs: tuple[str, ...] = ()
-    """A call is worth trying only if some job has one of these statuses."""
+    """A random call is worth trying only if some job has one of these statuses."""
     is_transaction: bool = True
     """Whether the function takes a connection, and is a single transaction on it."""
 
@@ -37,8 +39,24 @@ class Operation:
     def name(self) -> str:
         return self.model.__name__
 
+    @cached_property
+    def clock_positions(self) -> list[int]:
+        """The positions of the arguments that say what time it is."""
+        return [position for position, argument in enumerate(self.arguments) if argument.name in arg.CLOCK_READINGS]
+
+    def apply(self, state: State, values: Sequence[Any]) -> tuple[State, object]:
+        """Run the model. A model that deletes rows need not close the gaps in their numbers."""
+        after, result = self.model(state, *values)
+        if after is not state and isinstance(after, worker.State):
+            after = renumbered(after)
+        return after, result
+
+    def can_be_called(self, history: History) -> bool:
+        """Return whether each argument has an option. Before the first claim, for example, there is no ticket."""
+        return all(argument.options(history) for argument in self.arguments)
+
     def is_worth_trying(self, history: History) -> bool:
-        return not self.needs or bool(history.jobs(*self.needs))
+        return bool(not self.needs or history.jobs(*self.needs)) and self.can_be_called(history)
 
     def pick_arguments(self, history: History, choose: Choose) -> list[Any]:
         values: list[Any] = []
@@ -49,23 +67,21 @@ class Operation:
     def variations(self, history: History, values: Sequence[Any]) -> Iterator[list[Any]]:
         """Yield the lists of arguments that differ from this one in a single place."""
         for position, value in enumerate(values):
-            for option in dict.fromkeys(self.next_options(history, values[:position])):
-                if option != value:
+            for option in arg.distinct(self.next_options(history, values[:position])):
+                if repr(option) != repr(value):
                     yield [*values[:position], option, *values[position + 1 :]]
 
-    def time_in(self, values: Sequence[Any]) -> int | None:
-        """Return the last time among the first arguments of a call."""
-        times = [value for each, value in zip(self.arguments, values, strict=False) if each.allowed is arg.TIMES]
-        return times[-1] if times else None
+    def times_in(self, values: Sequence[Any]) -> list[int]:
+        """Return the readings of the clock among the first arguments of a call."""
+        return [values[position] for position in self.clock_positions if position < len(values)]
 
     def next_options(self, history: History, values: Sequence[Any]) -> Sequence[Any]:
         """Return the options of the argument that follows these. A duration depends on the time of its own call."""
-        return self.arguments[len(values)].options(history.at(self.time_in(values)))
+        return self.arguments[len(values)].options(history.at(*self.times_in(values)))
 
-    def hooks_reached(self, state: Any, arguments: Sequence[Any]) -> Mapping[str, bool]:
+    def hooks_reached(self, before: State, after: State, result: object) -> Mapping[str, bool]:
         """Return the hooks of a call. A call that changes nothing has none, nor has a claim that only quarantines."""
-        after, result = self.model(state, *arguments)
-        return {} if after == state or result is None else self.hooks
+        return {} if after == before or result is None else self.hooks
 
 
 QUEUE = (

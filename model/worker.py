@@ -12,6 +12,9 @@ from typing import Any, NamedTuple
 RETRY_BASE_MS = 100
 RETRY_CAP_MS = 1000
 
+UNFINISHED = ("pending", "leased")
+"""The statuses of a job that has not ended."""
+
 
 class Job(NamedTuple):
     """A row of the table ``jobs``."""
@@ -88,7 +91,7 @@ def enqueue(
         available_at=now_ms,
         deadline=now_ms + ttl_ms,
     )
-    return State((*state.jobs, job), state.redrives), True
+    return state._replace(jobs=(*state.jobs, job)), True
 
 
 def claim(state: State, owner: str, now_ms: int, lease_ms: int) -> tuple[State, Lease | None]:
@@ -132,7 +135,7 @@ def redrive(state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> t
             revived = job._replace(
                 status="pending", attempts=0, available_at=now_ms, deadline=now_ms + ttl_ms, reason=None
             )
-            return State(_update(state, revived).jobs, (*state.redrives, audit)), True
+            return _update(state, revived)._replace(redrives=(*state.redrives, audit)), True
     return state, Error.VALUE_ERROR
 
 
@@ -183,7 +186,7 @@ def edit(state: State, change: tuple[str, str, Any]) -> tuple[State, None]:
     """Set a column of a job, as an operator can with SQL. The contract also covers rows that no call leaves."""
     job_id, column, value = change
     jobs = [job._replace(**{column: value}) if job.id == job_id else job for job in state.jobs]
-    return State(tuple(jobs), state.redrives), None
+    return state._replace(jobs=tuple(jobs)), None
 
 
 def ticket_of(job: Job) -> Lease | None:
@@ -196,7 +199,7 @@ def ticket_of(job: Job) -> Lease | None:
 def seen_at(hook: str, before: State, after: State) -> State:
     """Return the rows that a call's own connection sees at a hook. The audit row is written before the job changes."""
     if hook == "after-audit":
-        return State(before.jobs, after.redrives)
+        return before._replace(redrives=after.redrives)
     return after
 
 
@@ -229,39 +232,4 @@ def _status_and_reason(job: Job, outcome: str, retry_at: int) -> tuple[str, str 
 
 def _update(state: State, changed: Job) -> State:
     jobs = [changed if job.seq == changed.seq else job for job in state.jobs]
-    return State(tuple(jobs), state.redrives)
-
-
-# Invariants of every call
-
-
-def tokens_never_decrease(before: State, after: State) -> bool:
-    """Check that no token decreases, which could make an old ticket valid again."""
-    return all(old.token <= new.token for old, new in zip(before.jobs, after.jobs, strict=False))
-
-
-def done_jobs_never_change(before: State, after: State) -> bool:
-    """Check that ``done`` is final."""
-    return all(job in after.jobs for job in before.jobs if job.status == "done")
-
-
-def redrives_are_audited(before: State, after: State) -> bool:
-    """Check that there is one new audit row for every job that is no longer dead, and no other."""
-    revived = 0
-    for old, new in zip(before.jobs, after.jobs, strict=False):
-        if old.status == "dead" and new.status != "dead":
-            revived += 1
-    return len(after.redrives) == len(before.redrives) + revived
-
-
-# Invariants of a claim
-
-
-def token_is_new(before: State, ticket: Lease) -> bool:
-    """Check that no earlier ticket for the job had this token."""
-    return all(job.token < ticket.token for job in before.jobs if job.id == ticket.id)
-
-
-def live_leases_are_kept(before: State, after: State, now_ms: int) -> bool:
-    """Check that a claim at ``now_ms`` changed no job whose lease was still valid."""
-    return all(job in after.jobs for job in before.jobs if job.lease_until is not None and now_ms < job.lease_until)
+    return state._replace(jobs=tuple(jobs))

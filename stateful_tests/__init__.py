@@ -1,7 +1,8 @@
 """Hypothesis tests that compare ``worker.py`` and ``client.py`` with their reference models in ``model``.
 
-Start with ``machine.py``, which has the rules of the two state machines. Hypothesis generates sequences of calls and
-kills, and ``steering.py`` leads them through all of ``situations.py``. The same seed generates the same sequences::
+``test_model.py`` first checks the models against their guarantees. ``machine.py`` has the rules of the two state
+machines. ``openings.py`` finds calls that lead to each of ``situations.py``, and Hypothesis goes on from there with
+random calls and kills. The same seed generates the same sequences::
 
     pytest stateful_tests --hypothesis-seed=7
     python -m stateful_tests --seed 7  # also runs chaos, and has a shorter report
@@ -10,5 +11,5 @@ kills, and ``steering.py`` leads them through all of ``situations.py``. The same
 can be kept in ``regressions``.
 
 ``test_transactions.py`` makes one call in an arbitrary state, with a fault or a rival. The other files cover what the
-models leave out: invalid arguments, callbacks, files and the network.
+models leave out: invalid arguments, callbacks, files and the network. ``reports.py`` shows their failures.
 """

@@ -16,7 +16,7 @@ from pathlib import Path
 from chaos.__main__ import EXIT_BAD_INPUT, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import selected_targets
-from stateful_tests.parts import Failure, Harness
+from stateful_tests.parts import WIDEN_OPTION, Failure, Harness
 
 LOG_NAME = "gate.log"
 STDERR = 2
@@ -25,12 +25,11 @@ STDERR = 2
 MAX_DETAILS = 26
 MAX_OTHERS = 8
 MAX_WIDTH = 200
-RAREST_SHOWN = 3
 NAME_WIDTH = 16
 
 DESCRIPTION = """
-Compare worker.py and client.py with their models: run the kept regression tests, the state machines, the chaos
-experiments and the properties. Exit status: 0 if all pass, 1 if any fails, and 2 for invalid input.
+Compare worker.py and client.py with their models: run the kept regression tests, the model check, the state machines,
+the chaos experiments and the properties. Exit status: 0 if all pass, 1 if any fails, and 2 for invalid input.
 """
 
 
@@ -39,13 +38,20 @@ def escaped(line: str) -> str:
     return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in line)
 
 
-def main(argv: list[str] | None = None, printable: Callable[[str], str] = escaped) -> int:
-    """Run the command, and return its exit status. Each line of the report passes through ``printable``."""
+def main(argv: list[str] | None = None) -> int:
+    """Run the command, and return its exit status."""
+    return EXIT_FAILED if run_command(argv, escaped).failures else EXIT_PASSED
+
+
+def run_command(argv: list[str] | None, printable: Callable[[str], str]) -> "Report":
+    """Run the harness. Each line of the report passes through ``printable``."""
     options = parse_options(argv)
     print(f"seed {options.seed} (--seed {options.seed} repeats this run)", flush=True)
     report = Report(printable)
     targets = selected_targets(options.worker, options.client)
-    harness = Harness(targets, options.seed, options.strict, options.exit_first, options.jobs, options.results, report)
+    harness = Harness(
+        targets, options.seed, options.strict, options.exit_first, options.jobs, options.results, options.widen, report
+    )
     options.results.mkdir(parents=True, exist_ok=True)
     log_file = options.results / LOG_NAME
     try:
@@ -53,7 +59,7 @@ def main(argv: list[str] | None = None, printable: Callable[[str], str] = escape
             run(harness, report)
     finally:  # also after Ctrl-C
         report.print_summary(log_file)
-    return EXIT_FAILED if report.failures else EXIT_PASSED
+    return report
 
 
 @contextlib.contextmanager
@@ -77,7 +83,7 @@ def run(harness: Harness, report: "Report") -> None:
         return
     for name, part in harness.parts():
         report.run_part(name, part)
-        if report.failures and harness.exit_first:
+        if report.reason_to_stop or (report.failures and harness.exit_first):
             return
 
 
@@ -88,6 +94,7 @@ def parse_options(argv: list[str] | None) -> argparse.Namespace:
     add("--client", type=Path, metavar="PATH", help="event receiver solution to test")
     add("--seed", type=int, default=random.randrange(1_000_000), metavar="N", help="random seed (default: a new one)")
     add("--strict", action="store_true", help="also check the `should` clauses of the contracts")
+    add("--widen", **WIDEN_OPTION)
     add("-x", dest="exit_first", action="store_true", help="stop at the first failure")
     add("-n", dest="jobs", type=int, default=os.cpu_count() or 1, metavar="N", help="processes (default: one per CPU)")
     add("--results", type=Path, default=DEFAULT_RESULTS, metavar="DIR", help="for the log (default: %(default)s)")
@@ -99,7 +106,7 @@ def parse_options(argv: list[str] | None) -> argparse.Namespace:
 
 
 class Report:
-    """Prints a row for each part of the harness, the rarest situations, and the failures."""
+    """Prints a row for each part of the harness, what each has covered, and the failures."""
 
     def __init__(self, printable: Callable[[str], str]) -> None:
         self.failures: list[Failure] = []
@@ -108,7 +115,11 @@ class Report:
         self._part = ""
         self._passed = 0
         self._failed = 0
-        self._coverage: dict[str, dict[str, int]] = {}
+        self._summaries: list[str] = []
+
+    @property
+    def reason_to_stop(self) -> str | None:
+        return next((failure.reason_to_stop for failure in self.failures if failure.reason_to_stop), None)
 
     def run_part(self, name: str, part: Callable[[], None]) -> None:
         self._part = name
@@ -117,11 +128,9 @@ class Report:
         started = time.monotonic()
         part()
         self._print(f"{self._row()} in {time.monotonic() - started:.0f} s")
-        for file_name, counts in sorted(self._coverage.items()):
-            self._print(f"  {file_name}: all {len(counts)} situations were reached; the rarest:")
-            for situation in sorted(counts, key=counts.__getitem__)[:RAREST_SHOWN]:
-                self._print(f"    {counts[situation]:>3} sequences  {situation}")
-        self._coverage.clear()
+        for line in sorted(self._summaries):
+            self._print(f"  {line}")
+        self._summaries.clear()
 
     def add(self, failure: Failure | None) -> None:
         if failure is None:
@@ -135,12 +144,14 @@ class Report:
         if self._terminal.isatty():
             print(f"\r\x1b[K{self._row()}", end="", file=self._terminal, flush=True)
 
-    def add_coverage(self, file_name: str, counts: dict[str, int]) -> None:
-        self._coverage[file_name] = counts
+    def add_summary(self, line: str) -> None:
+        self._summaries.append(line)
 
     def print_summary(self, log_file: Path) -> None:
         if others := [f"{failure.name}: {failure.problem}" for failure in self.failures[1:]]:
             self._print("", "also failed:", *shorten_list(others), "")
+        if self.reason_to_stop:
+            self._print(f"stopped: {self.reason_to_stop}")
         if self.failures:
             self._print(f"full output: {log_file}")
 

@@ -2,18 +2,23 @@
 
 import sqlite3
 import traceback
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
 from types import ModuleType
 
+import pytest
+
 from chaos.process import Failure, kill_at
-from chaos.targets import REOPEN, Call, RealCall, State, Target, literal
+from chaos.targets import Target
+from model.calls import REOPEN, Call, RealCall, literal, predict
+from model.tables import State
 from stateful_tests.network import answers_to
 from stateful_tests.scenarios import run_sql, write_rows
 from stateful_tests.support import Returning, assert_same, result_of, temporary_directory
 from stateful_tests.transcript import Step, Transcript
+from stateful_tests.watchdog import Hang
 
 
 class Comparison:
@@ -40,37 +45,29 @@ class Comparison:
     def check(self, call: Call) -> Step:
         """Make a call in the model and in the program. Compare the results, and then the rows."""
         call = call.as_it_happens(self.state)
-        self.state, expected = self.target.predict(self.state, call)
-        source, perform = self._prepare(call)
-        step = Step(call, source, expected)
+        self.state, expected = predict(self.state, call)
+        step = Step(call, source_of(call, self.target, self.module), expected)
         self.steps.append(step)
         with self._comparing():
-            assert_same(result_of(perform, self.target.model.Error), expected, f"{step.function}()")
+            result = result_of(partial(self._perform, call), self.target.model.Error)
+            assert_same(result, expected, f"{step.function}()")
             assert not self.con.in_transaction, "a transaction is left open"
             assert_same(self.target.read_committed(self.path), self.state, "rows")
         return step
 
-    def _prepare(self, call: Call) -> tuple[str, Callable[[], object]]:
-        """Return the source of the real call for a call of the model, and a function that makes it."""
+    def _perform(self, call: Call) -> object:
+        """Do to the program what a call of the model stands for."""
         match call.operation, call.arguments:
             case _ if call.killed_at:
-                return str(call.real()), partial(self._kill, call.real(), call.killed_at)
+                return self._kill(call.real(), call.killed_at)
             case REOPEN.operation, ():
-                return f"{self.target.opener}(path)", self._reopen
-            case "edit", ((job_id, column, value),):
-                sql = f"UPDATE jobs SET {column} = {value} WHERE id = '{job_id}'"  # noqa: S608 - our own values
-                return f'run_sql(path, "{sql}")', partial(run_sql, self.path, sql)
+                return self._reopen()
+            case "edit", (change,):
+                return run_sql(self.path, _update_statement(*change))
             case "receive", (sent,):
-                lines = sent.splitlines(keepends=True)
-                return f"answers_to(client, path, {literal(lines)})", partial(answers_to, self.module, self.path, lines)
-            case "run_once", (owner, claim_ms, response, finish_ms, jitter, lease_ms):
-                errors = {"Retryable": self.module.Retryable, "Permanent": self.module.Permanent, "KeyError": KeyError}
-                clock = Returning(claim_ms, finish_ms)
-                send = Returning(errors.get(response, response))
-                real = RealCall("run_once", owner, clock=clock, send=send, jitter=jitter, lease_ms=lease_ms)
-            case _:
-                real = call.real()
-        return str(real), lambda: getattr(self.module, real.function)(self.con, *real.arguments, **real.keywords)
+                return answers_to(self.module, self.path, sent.splitlines(keepends=True))
+        real = _real_call(call, self.module)
+        return getattr(self.module, real.function)(self.con, *real.arguments, **real.keywords)
 
     def _disconnect(self) -> None:
         self.con.close()
@@ -89,13 +86,46 @@ class Comparison:
         """Turn a failed assertion, or an exception that the model does not know, into a ``Mismatch``."""
         try:
             yield
+        except Hang as hang:
+            raise hang from self._mismatch(str(hang), rows=None)
         except Exception as error:
             try:
-                actual = self.target.read_committed(self.path)
-            except (sqlite3.Error, TypeError):  # TypeError: a table has the wrong number of columns
-                actual = None
-            transcript = Transcript(self.target, self.initial_state, self.steps, _describe(error), self.state, actual)
-            raise Mismatch(transcript, self.module) from error
+                rows = self.target.read_committed(self.path)
+            except sqlite3.Error:
+                rows = None
+            raise self._mismatch(describe(error), rows) from error
+
+    def _mismatch(self, problem: str, rows: State | None) -> "Mismatch":
+        return Mismatch(Transcript(self.target, self.initial_state, self.steps, problem, self.state, rows))
+
+
+def source_of(call: Call, target: type[Target], module: ModuleType) -> str:
+    """Return the code that a comparison runs for a call of the model."""
+    match call.operation, call.arguments:
+        case REOPEN.operation, ():
+            return f"{target.opener}(path)"
+        case "edit", (change,):
+            return f'run_sql(path, "{_update_statement(*change)}")'
+        case "receive", (sent,):
+            return f"answers_to(client, path, {literal(sent.splitlines(keepends=True))})"
+    return str(_real_call(call, module))
+
+
+def _update_statement(job_id: str, column: str, value: int) -> str:
+    return f"UPDATE jobs SET {column} = {value} WHERE id = '{job_id}'"  # noqa: S608 - our own values
+
+
+def _real_call(call: Call, module: ModuleType) -> RealCall:
+    """The model of ``run_once`` takes what the two callbacks return, and the program takes the callbacks."""
+    if call.operation != "run_once":
+        return call.real()
+    named = call.by_name()
+    errors = {"Retryable": module.Retryable, "Permanent": module.Permanent, "KeyError": KeyError}
+    clock = Returning(named.pop("claim_ms"), named.pop("finish_ms"))
+    response = named.pop("response")
+    return RealCall(
+        "run_once", named.pop("owner"), clock=clock, send=Returning(errors.get(response, response)), **named
+    )
 
 
 def compare(target: type[Target], module: ModuleType, state: State, calls: Sequence[Call]) -> None:
@@ -108,14 +138,16 @@ def compare(target: type[Target], module: ModuleType, state: State, calls: Seque
 class Mismatch(AssertionError):
     """A program has behaved differently from its model."""
 
-    def __init__(self, transcript: Transcript, module: ModuleType) -> None:
+    def __init__(self, transcript: Transcript) -> None:
         super().__init__(str(transcript))
         self.transcript = transcript
-        self.module = module
 
 
-def _describe(error: Exception) -> str:
-    if isinstance(error, AssertionError | Failure) and str(error):
+def describe(error: BaseException) -> str:
+    """Return the message of a failed check, or else the exception and its origin."""
+    if isinstance(error, AssertionError | Failure | pytest.fail.Exception) and str(error):
         return str(error)
     origin = traceback.extract_tb(error.__traceback__)[-1]
-    return f"{error!r} at {Path(origin.filename).name}:{origin.lineno}"
+    return f"{type(error).__name__} at {Path(origin.filename).name}:{origin.lineno}" + (
+        f": {error}" if str(error) else ""
+    )

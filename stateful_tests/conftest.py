@@ -1,56 +1,59 @@
-"""The programs under test, the options that select other implementations, and the report on a failed comparison."""
+"""The programs under test, the options of the harness, and the hooks that report a failure."""
 
-import shlex
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from types import ModuleType
 
 import pytest
 
-from chaos.runner import DEFAULT_RESULTS, short_path
+from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import Client, Worker
-from stateful_tests.comparison import Mismatch
-from stateful_tests.machine import Unchecked
-from stateful_tests.regression_writer import write_regression_test
+from stateful_tests.journal import JOURNAL, shown
+from stateful_tests.parts import HANGS, WIDEN_OPTION, WRONG_MODEL
+from stateful_tests.reports import report_on
 from stateful_tests.scenarios import Program
-from stateful_tests.shrinking import shrink
 from stateful_tests.support import MAX_SHRINKING_S, temporary_directory
-from stateful_tests.transcript import Transcript
-
-REGRESSIONS = Path(__file__).with_name("regressions")
+from stateful_tests.violations import Violation
+from stateful_tests.watchdog import WATCHDOG
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     for name in (Worker.name, Client.name):
         parser.addoption(f"--{name}", type=Path, metavar="PATH", help=f"run stateful_tests on this file, not {name}.py")
     parser.addoption("--results", type=Path, metavar="DIR", help=f"for regression tests (default: {DEFAULT_RESULTS})")
+    parser.addoption("--widen", **WIDEN_OPTION)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
-    item: pytest.Item, call: pytest.CallInfo[None]
+    item: pytest.Function, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Show the calls that made a comparison fail instead of a traceback, and write them as a test."""
+    """Show the calls that have led to a failure, instead of a traceback."""
     report = yield
-    if call.excinfo and isinstance(call.excinfo.value, Mismatch):
-        transcript = shrink(call.excinfo.value)
-        advice = _write_regression_test(transcript, item.config.getoption("results", None) or DEFAULT_RESULTS)
-        if not item.config.getoption("fulltrace"):
-            report.longrepr = f"{transcript}\n\n{advice}"
-    elif call.excinfo and isinstance(call.excinfo.value, Unchecked):
-        report.longrepr = str(call.excinfo.value)
+    if report.failed and call.excinfo:
+        text = report_on(item, call.excinfo, item.config.getoption("results", None) or DEFAULT_RESULTS)
+        if text and not item.config.getoption("fulltrace"):
+            report.longrepr = text
+        if WATCHDOG.problem:
+            item.session.shouldfail = HANGS
+            report.user_properties.append(("reason_to_stop", HANGS))
+        elif isinstance(call.excinfo.value, Violation):
+            report.user_properties.append(("reason_to_stop", WRONG_MODEL))
     return report
 
 
-def _write_regression_test(transcript: Transcript, directory: Path) -> str:
-    """Return a line that says how to keep the test."""
-    try:
-        file = write_regression_test(transcript, directory)
-    except OSError as error:
-        return f"cannot write a regression test: {error}"
-    if (REGRESSIONS / file.name).exists():
-        return f"already kept as a regression test: {short_path(REGRESSIONS / file.name)}"
-    return f"keep as a regression test: {shlex.join(['cp', short_path(file), f'{short_path(REGRESSIONS)}/'])}"
+def pytest_assertrepr_compare(op: str, left: object, right: object) -> list[str] | None:
+    """Explain a comparison in one line. The properties have the actual value on the left."""
+    if op in ("==", "is") and JOURNAL.lines():
+        return [f"got {shown(left)}, expected {shown(right)}"]
+    return None
+
+
+@pytest.fixture(autouse=True)
+def _watch_calls() -> Iterator[None]:
+    JOURNAL.start_over()
+    with WATCHDOG.running():
+        yield
 
 
 @pytest.fixture(scope="session")
@@ -62,7 +65,7 @@ def programs(pytestconfig: pytest.Config) -> dict[str, Program]:
         target = target_type(file) if file else target_type.shipped()
         if not target.file.is_file():
             pytest.fail(f"{target.file} is not a Python file", pytrace=False)
-        programs[target.name] = Program(target, target.load())
+        programs[target.name] = Program(target, JOURNAL.attach(target.load()))
     return programs
 
 

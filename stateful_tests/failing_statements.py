@@ -9,6 +9,7 @@ from typing import Any
 from unittest import mock
 
 from chaos.targets import Target
+from stateful_tests.journal import JOURNAL, shown
 
 
 @dataclass
@@ -25,6 +26,7 @@ class Trap:
         self.position -= 1
         if self.position == -1:
             self.statement = statement
+            JOURNAL.comment(f"{shown(' '.join(statement.split()))} raises {self.error.__name__}")
             raise self.error
 
 
@@ -57,4 +59,5 @@ def failing_statement(target: Target, error: type[BaseException]) -> Iterator[tu
 
     # The program is imported again, in case it says `from sqlite3 import connect`.
     with ExitStack() as cleanup, mock.patch("sqlite3.connect", connect_with_trap):
-        yield target.load(), trap
+        JOURNAL.start_over()
+        yield JOURNAL.attach(target.load()), trap

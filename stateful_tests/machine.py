@@ -1,32 +1,40 @@
-"""The rules of both state machines: a steered opening, a rule for each operation, a kill, and a reopening."""
+"""The rules of both state machines: an opening, a rule for each operation, a kill, and a reopening."""
 
-from collections import Counter
 from collections.abc import Callable
 from functools import partial, update_wrapper
 from types import ModuleType
 from typing import Any, ClassVar
 
 import pytest
-from hypothesis import HealthCheck, Phase, event, settings
+from hypothesis import HealthCheck, event, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from chaos.targets import REOPEN, Call, State, Target
+from chaos.targets import Target
 from model.arguments import History
+from model.calls import REOPEN, Call, Transition
+from model.guarantees import find_breach
 from model.operations import Operation
 from stateful_tests.comparison import Comparison
+from stateful_tests.openings import MAX_CALLS, Opening, openings
 from stateful_tests.scenarios import Program, chooser
-from stateful_tests.situations import all_situations
-from stateful_tests.steering import Steering
+from stateful_tests.situations import all_situations, situations_of
 from stateful_tests.support import SETTINGS
+from stateful_tests.violations import check_calls, violation
 
 MACHINE_SETTINGS = settings(
     SETTINGS,
-    max_examples=50,  # with these, ten or more sequences usually reach even the rarest situation
-    stateful_step_count=15,  # the steered opening counts as one step
-    phases=set(SETTINGS.phases) - {Phase.shrink},  # shrinking.py does that
+    max_examples=150,
+    stateful_step_count=20,  # the opening counts as one step
     suppress_health_check=list(HealthCheck),  # as by default for a state machine, whose examples are large
 )
+
+
+@st.composite
+def any_opening(draw: st.DrawFn) -> Opening:
+    """Draw the calls that lead to some situation. Most are drawn whole, but a failure shrinks toward none of them."""
+    opening = draw(st.sampled_from(list(dict.fromkeys(openings(draw(st.runner()).target).values()))))
+    return opening[: draw(st.integers(0, 4 * MAX_CALLS))]
 
 
 @st.composite
@@ -47,28 +55,25 @@ class Machine(RuleBasedStateMachine):
 
     target: ClassVar[type[Target]]
 
-    def __init__(self, module: ModuleType, coverage: Counter[str]) -> None:
+    def __init__(self, module: ModuleType) -> None:
         super().__init__()
         self.history = History(self.target.model.State())
         self.comparison = Comparison(self.target, module, self.history.state)
-        self.steering = Steering(self.target)
-        self.coverage = coverage
+        self.path: list[Transition] = []
 
     def teardown(self) -> None:
         self.comparison.close()
-        for situation in self.steering.reached:
-            self.coverage[situation] += 1
-            event(situation)
 
     def check(self, call: Call) -> None:
-        step = self.comparison.check(call)
-        self.check_invariants_of_model(self.history.state, self.comparison.state, step.call, step.expected)
-        self.steering.record(self.history, step.call)
-        self.history = self.target.advance(self.history, step.call)
-
-    def check_invariants_of_model(self, before: State, after: State, call: Call, result: object) -> None:
-        """Assert what must hold after every call. The program has the same rows, so that holds for it, too."""
-        raise NotImplementedError
+        """Check the guarantees in the model. The program must have the same rows, so they hold there, too."""
+        step = Transition(self.history, call.as_it_happens(self.history.state))
+        self.path.append(step)
+        if breach := find_breach(step):
+            raise violation(self.target, self.comparison.module, self.path, breach)
+        self.comparison.check(step.call)
+        self.history = step.next_history()
+        for situation in situations_of(step):
+            event(situation)
 
     def killable_operations(self) -> list[Operation]:
         return [each for each in self.target.operations if each.hooks and each.is_worth_trying(self.history)]
@@ -82,11 +87,11 @@ class Machine(RuleBasedStateMachine):
                 raise TypeError(f"the rule for the operation {operation.name} would replace Machine.{operation.name}")
             setattr(cls, operation.name, _rule_for(operation))
 
-    @initialize(data=st.data())
-    def steer(self, data: st.DataObject) -> None:
-        """Begin with as many steered calls as there are situations. The other rules go on from there."""
-        for _ in all_situations(self.target):
-            self.check(data.draw(self.steering.next_calls(self.history)))
+    @initialize(opening=any_opening())
+    def begin(self, opening: Opening) -> None:
+        """Go straight to one of the situations. The other rules go on from there."""
+        for call in opening:
+            self.check(call)
 
     @precondition(killable_operations)
     @rule(call=killed_calls())
@@ -108,12 +113,16 @@ def _rule_for(operation: Operation) -> Callable[..., None]:
     return if_worth_trying(rule(call=calls(operation))(check))
 
 
-def run_machine(machine: type[Machine], module: ModuleType) -> Counter[str]:
-    """Run a machine on a program. Return the number of sequences that have reached each situation."""
-    coverage = Counter(dict.fromkeys(all_situations(machine.target), 0))
-    factory: Any = update_wrapper(partial(machine, module, coverage), machine)  # keeps @seed and @reproduce_failure
+def run_openings(target: type[Target], module: ModuleType) -> None:
+    """Run each opening once, like an explicit example. The plainest come first, so a failure needs no shrinking."""
+    for opening in dict.fromkeys(openings(target).values()):
+        check_calls(target, module, opening)
+
+
+def run_machine(machine: type[Machine], module: ModuleType) -> None:
+    """Let Hypothesis draw sequences of calls, and shrink the first one that fails."""
+    factory: Any = update_wrapper(partial(machine, module), machine)  # keeps @seed and @reproduce_failure
     run_state_machine_as_test(factory, settings=MACHINE_SETTINGS)
-    return coverage
 
 
 class Unchecked(AssertionError):
@@ -143,14 +152,18 @@ class MachineTest:
             )
 
     def test_sequences(self, programs: dict[str, Program], request: pytest.FixtureRequest) -> None:
-        program = programs[self.machine.target.name]
-        coverage = run_machine(self.machine, program.module)
-        request.node.user_properties.append(("coverage", (program.target.file.name, dict(coverage))))
-        if missed := [name for name, count in coverage.items() if count == 0]:
+        target = self.machine.target
+        program = programs[target.name]
+        run_openings(target, program.module)
+        if missed := [name for name in all_situations(target) if name not in openings(target)]:
             raise Unchecked(
                 f"no sequence has reached {'; '.join(missed)}\n\n"
-                "  check its condition in stateful_tests/situations.py, and the options in model/arguments.py\n"
+                "  a call reaches its hooks only if its model changes a row, and returns something other than None\n"
+                "  check the condition in stateful_tests/situations.py, and the options in model/arguments.py\n"
                 "  if the situation lies several calls deep, also name the one before it"
             )
+        run_machine(self.machine, program.module)
+        counts = f"{len(openings(target))} situations, and {MACHINE_SETTINGS.max_examples} random sequences"
+        request.node.user_properties.append(("summary", f"{program.target.file.name}: {counts}"))
 
     test_sequences.is_hypothesis_test = True  # as on Machine.TestCase; --hypothesis-show-statistics looks for this

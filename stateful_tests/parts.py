@@ -14,13 +14,24 @@ from chaos.targets import Client, Target, Worker
 STATEFUL_TESTS = "stateful_tests"
 REGRESSIONS = "stateful_tests/regressions"
 HANG_TIMEOUT_S = 300
+"""For a whole test. This matters only where ``watchdog.py`` cannot interrupt a call."""
+
+# Reasons to skip the rest of the harness
+HANGS = "a call hangs, and would do so in many other tests"
+WRONG_MODEL = "the model is wrong, and the other checks compare the program with it"
+
+WIDEN_OPTION = {
+    "type": int,
+    "choices": range(3),  # each step takes about seven times the time and memory
+    "default": 0,
+    "metavar": "N",
+    "help": "add 1 or 2 to the bounds of the model check",
+}
 
 PYTEST_OPTIONS = (
     *("--disable-plugin-autoload", "-p", "xdist", "-p", "hypothesispytest"),
     *("-q", "--tb=short", "--color=no"),
-    # End the run at the first test that hangs. Hypothesis would catch an exception in order to try the call again, and
-    # each later test could hang, too.
-    *("-o", f"faulthandler_timeout={HANG_TIMEOUT_S}", "-o", "faulthandler_exit_on_timeout=true"),
+    *("-o", "faulthandler_exit_on_timeout=true"),
     "--max-worker-restart=0",
 )
 
@@ -35,14 +46,15 @@ class Failure:
     details: list[str]
     command: str
     """Runs only this one again."""
+    reason_to_stop: str | None = None
 
 
 class Listener(Protocol):
     def add(self, failure: Failure | None) -> None:
         """Take note of a test or an experiment that has ended."""
 
-    def add_coverage(self, file_name: str, counts: dict[str, int]) -> None:
-        """Take note of how many sequences of a state machine have reached each situation."""
+    def add_summary(self, line: str) -> None:
+        """Take note of how much a test has covered."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +67,7 @@ class Harness:
     exit_first: bool
     jobs: int
     results: Path
+    widen: int
     listener: Listener
 
     def untestable_files(self) -> list[Failure]:
@@ -65,21 +78,24 @@ class Harness:
     def parts(self) -> Iterator[tuple[str, Callable[[], None]]]:
         """Yield the parts by name. One bug often fails several, so those whose reports are clearer come first."""
         yield "regressions", self._run_regressions
+        # A search is as long as its bounds make it, so it has no timeout.
+        yield "model check", lambda: self._run_stateful_tests("model_check", timeout_s=0)
         yield "state machines", lambda: self._run_stateful_tests("machine")
         yield "chaos", self._run_chaos
         # Without --strict, the engine gives only a warning for a `should` clause.
-        yield "properties", lambda: self._run_stateful_tests("not machine" + ("" if self.strict else " and not should"))
+        others = "not model_check and not machine" + ("" if self.strict else " and not should")
+        yield "properties", lambda: self._run_stateful_tests(others)
 
     def _run_regressions(self) -> None:
         """Run all kept tests. Their names are up to the user, and need not say which program they check."""
         if any(file.name != "__init__.py" for file in Path(REGRESSIONS).rglob("*.py")):
-            self._run_pytest(REGRESSIONS, jobs=1)
+            self._run_pytest(REGRESSIONS, jobs=1, timeout_s=HANG_TIMEOUT_S)
 
-    def _run_stateful_tests(self, markers: str) -> None:
+    def _run_stateful_tests(self, markers: str, timeout_s: int = HANG_TIMEOUT_S) -> None:
         selection = [f"--ignore={REGRESSIONS}", "-m", markers]
         for name in {Worker.name, Client.name} - {target.name for target in self.targets}:
             selection += ["-k", f"not {name}"]
-        self._run_pytest(STATEFUL_TESTS, *selection, jobs=self.jobs)
+        self._run_pytest(STATEFUL_TESTS, *selection, jobs=self.jobs, timeout_s=timeout_s)
 
     def _run_chaos(self) -> None:
         for experiment in (each for target in self.targets for each in experiments_on(target, self.seed)):
@@ -96,13 +112,15 @@ class Harness:
             else:
                 self.listener.add(None)
 
-    def _run_pytest(self, directory: str, *arguments: str, jobs: int) -> None:
+    def _run_pytest(self, directory: str, *arguments: str, jobs: int, timeout_s: int) -> None:
         options = [f"--hypothesis-seed={self.seed}", *self._file_options()]
         if self.results != DEFAULT_RESULTS:
             options.append(f"--results={self.results}")
+        if self.widen:
+            options.append(f"--widen={self.widen}")
         plugin = _Plugin(self.listener, options)
         # With at least one xdist worker, the code under test cannot end or change this process.
-        limits = [f"-n{max(1, jobs)}"]
+        limits = [f"-n{max(1, jobs)}", "-o", f"faulthandler_timeout={timeout_s}"]
         if self.exit_first:  # a worker finishes all the tests that it has been given, so give it few at a time
             limits += ["-x", "--dist=load", "--maxschedchunk=1"]
         status = pytest.main([directory, *arguments, *options, *PYTEST_OPTIONS, *limits], [plugin])
@@ -135,15 +153,15 @@ class _Plugin:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.passed and report.when == "call":
             self._listener.add(None)
-            if coverage := dict(report.user_properties).get("coverage"):
-                self._listener.add_coverage(*coverage)
+            if summary := dict(report.user_properties).get("summary"):
+                self._listener.add_summary(summary)
         if not report.failed:
             return
-        lines = str(report.longrepr).splitlines()
+        lines = str(report.longrepr).split("\n")
         if crash := getattr(report.longrepr, "reprcrash", None):
             problem = crash.message.partition("\n")[0].removeprefix("AssertionError: ")
             self._add(report, problem, ["", *(f"    {line}" for line in lines)])
-        else:  # conftest.py has written the report
+        else:  # reports.py has written the report
             self._add(report, lines[0], lines[1:])
 
     def pytest_handlecrashitem(self, report: pytest.TestReport) -> None:
@@ -155,4 +173,5 @@ class _Plugin:
     def _add(self, report: pytest.TestReport | pytest.CollectReport, problem: str, details: list[str]) -> None:
         self.has_failure = True
         name = report.nodeid.removeprefix(f"{STATEFUL_TESTS}/")
-        self._listener.add(Failure(name, problem, details, self.command_for(report.nodeid)))
+        reason_to_stop = dict(getattr(report, "user_properties", ())).get("reason_to_stop")
+        self._listener.add(Failure(name, problem, details, self.command_for(report.nodeid), reason_to_stop))

@@ -1,4 +1,4 @@
-"""Writes the failure of a comparison as a plain test, which depends neither on a seed nor on the rules."""
+"""Writes a mismatch or a broken guarantee as a plain test, which depends neither on a seed nor on the rules."""
 
 import builtins
 import textwrap
@@ -7,8 +7,10 @@ from collections.abc import Iterator
 from enum import Enum
 from pathlib import Path
 
-from chaos.targets import REOPEN, State, literal
+from model.calls import REOPEN, Call, literal
+from model.tables import State
 from stateful_tests.transcript import Step, Transcript
+from stateful_tests.violations import Violation
 
 LINE_LENGTH = 120  # as in pyproject.toml
 HELPERS = ("answers_to", "run_sql")  # the calls that are not functions of the program
@@ -29,18 +31,54 @@ def test_{function}_matches_the_model({program}, path):
         con.close()
 '''
 
+GUARANTEE_TEMPLATE = '''\
+"""Calls that once broke a guarantee. To run this test, put it in stateful_tests/regressions/."""
 
-def write_regression_test(transcript: Transcript, directory: Path) -> Path:
+from chaos.targets import {target}
+from model.calls import Call
+from stateful_tests.violations import check_calls
+
+
+def test_{function}_keeps_the_guarantees({program}):
+    calls = [
+{calls}
+    ]
+    check_calls({target}, {program}, calls)
+'''
+
+
+def write_regression_test(failure: Transcript | Violation, directory: Path) -> Path:
     """Write the test, and return its path. The name has a checksum, so that no other test is ever replaced."""
-    source = source_of(transcript)
-    checksum = zlib.crc32(source.encode())
-    file = directory / f"test_{transcript.target.name}_{_last_function(transcript)}_{checksum:08x}.py"
+    if isinstance(failure, Violation):
+        function = failure.calls[-1].operation
+        source = _guarantee_test(failure)
+    else:
+        function = _last_function(failure)
+        source = _comparison_test(failure)
+    file = directory / f"test_{failure.target.name}_{function}_{zlib.crc32(source.encode()):08x}.py"
     directory.mkdir(parents=True, exist_ok=True)
     file.write_text(_formatted(source), encoding="utf-8")
     return file
 
 
-def source_of(transcript: Transcript) -> str:
+def _guarantee_test(violation: Violation) -> str:
+    """Return a test without expected results, because the model that would supply them is wrong."""
+    return GUARANTEE_TEMPLATE.format(
+        function=violation.calls[-1].operation,
+        program=violation.target.name,
+        target=violation.target.__name__,
+        calls="\n".join(f"        {_call(call)}," for call in violation.calls),
+    )
+
+
+def _call(call: Call) -> str:
+    circumstances = {"killed_at": call.killed_at, "made_at": call.made_at}
+    named = call.by_name() | {name: value for name, value in circumstances.items() if value is not None}
+    arguments = [literal(call.operation), *(f"{name}={literal(value)}" for name, value in named.items())]
+    return f"Call.of({', '.join(arguments)})"
+
+
+def _comparison_test(transcript: Transcript) -> str:
     """Return a test that makes the calls, and checks the last result and all rows. The earlier results were right."""
     body = "\n".join([*_statements(transcript), "assert not con.in_transaction"])
     return TEMPLATE.format(

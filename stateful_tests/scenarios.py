@@ -11,14 +11,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
 
+from hypothesis import assume
 from hypothesis import strategies as st
 
-from chaos.targets import Call, Fault, State, Target
+from chaos.targets import Fault, Target
 from model import client as client_model
 from model import worker as worker_model
 from model.arguments import JOB_IDS, TIMES, History
+from model.calls import Call, Transition, predict
 from model.operations import QUEUE, Choose, Operation
+from model.tables import State
+from stateful_tests.journal import JOURNAL
 from stateful_tests.support import assert_same, result_of, temporary_directory
+from stateful_tests.transcript import rows_in_file
 
 STATUSES = ("leased", "pending", "dead", "done")
 
@@ -61,7 +66,9 @@ def jobs(draw: st.DrawFn, seq: int, now_ms: int, statuses: Sequence[str]) -> wor
     if status == "leased":
         lease_until = max(1, draw(times_around(now_ms)))
         return job._replace(attempts=max(1, attempts), token=max(1, job.token), owner="v", lease_until=lease_until)
-    return job._replace(reason={"pending": "retry" if attempts else None, "dead": "permanent", "done": None}[status])
+    return job._replace(
+        reason={"pending": "retry" if attempts else None, "dead": "permanent", "done": None}.get(status)
+    )
 
 
 @st.composite
@@ -90,6 +97,7 @@ def store_histories(draw: st.DrawFn) -> History:
 def scenarios(draw: st.DrawFn, operation: Operation) -> Scenario:
     """Draw a state and a call of this operation. Its rival is the same call, a similar one, or a later claim."""
     history = draw(queue_histories(operation) if operation in QUEUE else store_histories())
+    assume(operation.can_be_called(history))
     call = Call.pick(operation, history, chooser(draw))
     rivals = [call, Call.pick(operation, history, chooser(draw))]
     if operation in QUEUE:
@@ -97,9 +105,20 @@ def scenarios(draw: st.DrawFn, operation: Operation) -> Scenario:
     return Scenario(history.state, call, draw(st.sampled_from(rivals)))
 
 
-def plainest_call(operation: Operation, history: History) -> Call:
-    """Return the call that has the first option for each argument."""
-    return Call.pick(operation, history, lambda options: options[0])
+def plain_calls(operation: Operation, history: History) -> Iterator[Call]:
+    """Yield the call that has the first option for each argument, and then those that differ from it in one."""
+    if operation.can_be_called(history):
+        plainest = operation.pick_arguments(history, lambda options: options[0])
+        for arguments in [plainest, *operation.variations(history, plainest)]:
+            yield Call(operation.name, *arguments)
+
+
+def typical_call(operation: Operation, history: History) -> Call:
+    """Return the plainest call that changes the state or, for a query, the plainest call."""
+    calls = list(plain_calls(operation, history))
+    if not calls:
+        raise LookupError(f"an argument of {operation.name} has no option in {history.state}")
+    return next((call for call in calls if Transition(history, call).changes_state), calls[0])
 
 
 # Real databases
@@ -125,6 +144,7 @@ class Program:
     @contextmanager
     def database(self, state: State) -> Iterator["Database"]:
         """Open a new database with the program, and put this state into it."""
+        JOURNAL.start_over()
         with temporary_directory() as directory:
             path = Path(directory, "data.db")
             with closing(self.target.open(self.module, path)) as con:
@@ -151,13 +171,13 @@ class Database:
 
     def check_call(self, call: Call) -> None:
         """Run a call in the model and in the program. Compare the results, and then the rows."""
-        after, expected = self.program.target.predict(self.committed(), call)
+        after, expected = predict(self.committed(), call)
         assert_same(self.call(call), expected, f"{call.operation}()")
         self.check_rows(after)
 
     def check_rows(self, expected: State) -> None:
         """Assert that the connection is open, that no transaction is, and that these rows are committed."""
-        assert not self.con.in_transaction
+        assert not self.con.in_transaction, "a transaction is left open"
         assert_same(self.committed(), expected, "rows")
 
 
@@ -171,8 +191,13 @@ def write_rows(path: Path, state: State) -> None:
     """Replace all rows, in one transaction of a separate connection. Raise OperationalError if the file is locked."""
     with closing(sqlite3.connect(path, timeout=0)) as con, con:
         for table, rows in state._asdict().items():
-            con.execute(f"DELETE FROM {table}")  # noqa: S608 - the names are the model's
-            for row in rows:
-                columns = ", ".join(row._fields)
-                placeholders = ", ".join("?" * len(row))
-                con.execute(f"INSERT INTO {table} ({columns}) VALUES ({placeholders})", row)  # noqa: S608 - likewise
+            # A file with the exercise's own schema lacks the tables and columns that were added to the model later.
+            stored = {name for _, name, *_ in con.execute(f"PRAGMA table_info({table})")}
+            if stored:
+                con.execute(f"DELETE FROM {table}")  # noqa: S608 - the names are the model's
+            if rows:
+                columns = [name for name in rows[0]._fields if name in stored]
+                insert = f"INSERT INTO {table} ({', '.join(columns)}) VALUES (:{', :'.join(columns)})"  # noqa: S608 - likewise
+                con.executemany(insert, (row._asdict() for row in rows))
+    for line in rows_in_file(state):
+        JOURNAL.comment(line)

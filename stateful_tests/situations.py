@@ -5,15 +5,17 @@ direction. Each also requires that the boundary has decided the outcome: a claim
 nothing if it leases an earlier job anyway.
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass, replace
-from functools import cache, cached_property
+from collections.abc import Callable, Container
+from dataclasses import dataclass
+from functools import cache, cached_property, partial
 from typing import Any
 
-from chaos.targets import Call, State, Target
+from chaos.targets import Target
 from model import client, worker
-from model.arguments import HUGE_SEQ, TICKET, History
+from model.arguments import HUGE_SEQ, QUANTITIES, TICKET, History
+from model.calls import Transition
 from model.operations import OPERATIONS
+from model.tables import State
 
 CONFLICT = client.Error.CONFLICT
 
@@ -27,7 +29,7 @@ class Case:
     after: State
     result: Any
     arguments: dict[str, Any]
-    now_ms: int | None
+    now_ms: int
     job: Any = None
     """The job's row before the call or, if the call has added the job, after it."""
     new: Any = None
@@ -50,6 +52,10 @@ class Case:
     @property
     def attempts_left(self) -> int:
         return self.job.max_attempts - self.job.attempts
+
+    @property
+    def was_redriven(self) -> bool:
+        return any(audit.id == self.job.id for audit in self.history.state.redrives)
 
     @cached_property
     def differences(self) -> list[str] | None:
@@ -88,11 +94,13 @@ DIFFERENCES = (
     *("another id", "another owner"),
     *(f"a {how} {name}" for name in ("qty", "token", "attempt", "lease_until") for how in ("lower", "higher")),
 )
-WITH_A_TICKET: Situations = {
+WITH_A_TICKET_AND_A_TIME: Situations = {
     "1 ms before the lease ends": lambda c: c.differences == [] and c.is_at("lease_until", -1),
     "1 ms before the deadline": lambda c: c.differences == [] and c.is_at("deadline", -1),
     "exactly when the lease ends": lambda c: c.has_ticket and c.is_at("lease_until") and c.now_ms < c.job.deadline,
     "exactly at the deadline": lambda c: c.has_ticket and c.is_at("deadline") and c.now_ms < c.job.lease_until,
+}
+WITH_A_TICKET: Situations = {
     "an old ticket against a newer lease": lambda c: c.has_old_ticket and c.differences and c.job.attempts > 1,
     "after a redrive, an old ticket that differs only in its token": (
         lambda c: c.has_old_ticket and c.differences == ["a lower token"]
@@ -100,7 +108,7 @@ WITH_A_TICKET: Situations = {
     "an old ticket for a job without a lease": lambda c: c.has_old_ticket and c.job.status != "leased",
     **{f"a ticket with {each}": lambda c, each=each: c.differences == [each] for each in DIFFERENCES},
 }
-"""These apply to every operation that takes a ticket."""
+"""These two groups apply to every operation that takes a ticket."""
 
 SITUATIONS: dict[str, Situations] = {
     "enqueue": {
@@ -115,15 +123,23 @@ SITUATIONS: dict[str, Situations] = {
             and c.job.available_at == c.now_ms
             and c.job != c.after.jobs[-1]
         ),
-        "a job that is due before an earlier one": lambda c: (
-            c.result is True and c.job.status == "pending" and c.now_ms < c.job.available_at < c.job.deadline
+        "a job that is due before the only other one": lambda c: (
+            c.result is True
+            and c.history.state.jobs == (c.job,)
+            and c.job.status == "pending"
+            and c.now_ms < c.job.available_at < c.job.deadline
         ),
+        "a new job with the greatest quantity": lambda c: c.result is True and c.new.qty == QUANTITIES[-1],
         "a known job": lambda c: c.result is False,
         "a known id with another quantity": lambda c: c.result is worker.Error.CONFLICT,
         "the id of a job that is done": lambda c: c.arguments["event"]["id"] == c.job.id and c.job.status == "done",
         "the id of a job that is dead": lambda c: c.arguments["event"]["id"] == c.job.id and c.job.status == "dead",
+        "another quantity for a job that is done": lambda c: (
+            c.result is worker.Error.CONFLICT and c.arguments["event"]["id"] == c.job.id and c.job.status == "done"
+        ),
     },
     "claim": {
+        "a job with the greatest quantity": lambda c: c.moves("pending", "leased") and c.job.qty == QUANTITIES[-1],
         "a retry, exactly when it is due": lambda c: (
             c.moves("pending", "leased") and c.job.attempts > 0 and c.is_at("available_at")
         ),
@@ -142,6 +158,9 @@ SITUATIONS: dict[str, Situations] = {
         "a takeover that is the last attempt": lambda c: c.moves("leased", "leased") and c.attempts_left == 1,
         "an expired lease, exactly at the deadline": lambda c: (
             c.moves("leased", "dead", "deadline") and c.is_at("deadline") and c.attempts_left > 0
+        ),
+        "a lease and its deadline end at once": lambda c: (
+            c.moves("leased", "dead", "deadline") and c.is_at("lease_until") and c.attempts_left > 0
         ),
         "a live lease, at or after the deadline": lambda c: (
             c.leaves("leased") and c.is_at("lease_until", -1) and c.now_ms >= c.job.deadline
@@ -181,8 +200,12 @@ SITUATIONS: dict[str, Situations] = {
     },
     "finish": {
         "ok": lambda c: c.moves("leased", "done"),
+        "ok, with the greatest quantity": lambda c: c.moves("leased", "done") and c.job.qty == QUANTITIES[-1],
         "permanent": lambda c: c.moves("leased", "dead", "permanent"),
         "a retry with one attempt left": lambda c: c.moves("leased", "pending", "retry") and c.attempts_left == 1,
+        "after a redrive, a retry whose token has reached max_attempts": lambda c: (
+            c.moves("leased", "pending", "retry") and c.job.token >= c.job.max_attempts
+        ),
         "a retry with no attempt left": lambda c: c.moves("leased", "dead", "exhausted"),
         "a retry with neither attempts nor time left": lambda c: (
             c.moves("leased", "dead", "exhausted") and c.now_ms + c.arguments["delay_ms"] >= c.job.deadline
@@ -196,8 +219,12 @@ SITUATIONS: dict[str, Situations] = {
     },
     "redrive": {
         "a dead job": lambda c: c.moves("dead", "pending"),
+        "before an old lease would have ended": lambda c: (
+            c.moves("dead", "pending")
+            and any(old.id == c.job.id and c.now_ms < old.lease_until for old in c.history.tickets)
+        ),
         "a job that was redriven before": lambda c: (
-            c.moves("dead", "pending") and any(audit.id == c.job.id for audit in c.history.state.redrives)
+            c.moves("dead", "pending") and c.was_redriven and c.job.attempts > 0
         ),
         "a job that is not dead": lambda c: c.arguments["job_id"] == c.job.id and c.job.status != "dead",
         "an unknown id": lambda c: all(job.id != c.arguments["job_id"] for job in c.after.jobs),
@@ -210,7 +237,9 @@ SITUATIONS: dict[str, Situations] = {
         },
         "send returns no True": lambda c: c.result is worker.Error.BAD_ACK,
         "send raises another error": lambda c: c.result is worker.Error.KEY_ERROR,
-        "the clock goes back by 1 ms": lambda c: c.result is worker.Error.VALUE_ERROR,
+        "the clock goes back by 1 ms": lambda c: (
+            c.result is worker.Error.VALUE_ERROR and c.arguments["finish_ms"] == c.now_ms - 1
+        ),
     },
     "edit": {
         "a deadline before the end of the lease": lambda c: c.new.deadline < (c.new.lease_until or 0) <= c.job.deadline,
@@ -219,6 +248,10 @@ SITUATIONS: dict[str, Situations] = {
     "apply_event": {
         "the first event": lambda c: c.result is True and c.arguments["seq"] == 0,
         "the next event": lambda c: c.result is True and c.arguments["seq"] > 0,
+        "a delta on top of an earlier one": lambda c: (
+            c.result is True and c.arguments["delta"] != 0 and c.history.state.checkpoint[0].total != 0
+        ),
+        "a first delta that is not 0": lambda c: c.result is True and c.last_seq < 0 and c.arguments["delta"] != 0,
         "the greatest delta": lambda c: c.result is True and c.arguments["delta"] == client.MAX_DELTA,
         "the least delta": lambda c: c.result is True and c.arguments["delta"] == -client.MAX_DELTA,
         "the last event again": lambda c: c.result is False and c.arguments["seq"] == c.last_seq,
@@ -247,35 +280,55 @@ SITUATIONS: dict[str, Situations] = {
 
 
 @cache
-def _conditions(operation: str) -> Situations:
-    return {
-        "a change": lambda c: c.after != c.history.state,
-        **(WITH_A_TICKET if TICKET in OPERATIONS[operation].arguments else {}),
-        **SITUATIONS.get(operation, {}),
+def _conditions(name: str) -> Situations:
+    operation = OPERATIONS[name]
+    takes_ticket = TICKET in operation.arguments
+    conditions = {
+        **(WITH_A_TICKET_AND_A_TIME if takes_ticket and operation.clock_positions else {}),
+        **(WITH_A_TICKET if takes_ticket else {}),
+        **SITUATIONS.get(name, {}),
     }
+    return {f"{name}: {situation}": holds for situation, holds in conditions.items()}
 
 
 @cache
 def all_situations(target: type[Target]) -> list[str]:
-    """Return the names of the situations of a program. A kill at each hook is one, too."""
+    """Return the names of the situations that must be reached. A kill at each hook is one, too."""
     if unknown := SITUATIONS.keys() - OPERATIONS.keys():  # nothing would ever check those situations
         raise LookupError(f"SITUATIONS has {', '.join(sorted(unknown))}, but model/operations.py has no such operation")
     names = []
     for operation in target.operations:
-        kills = [f"SIGKILL at {hook}" for hook in operation.hooks]
-        names += [f"{operation.name}: {name}" for name in [*_conditions(operation.name), *kills]]
+        names += _conditions(operation.name)
+        names += [f"{operation.name}: SIGKILL at {hook}" for hook in operation.hooks]
     return names
 
 
-def situations_of(target: type[Target], history: History, call: Call) -> set[str]:
+def situations_of(step: Transition, except_for: Container[str] = ()) -> list[str]:
     """Return the names of the situations that a call is in. A killed call has no result, so only its kill counts."""
+    call = step.call
     if call.killed_at:
-        return {f"{call.operation}: SIGKILL at {call.killed_at}"}
-    after, result = target.predict(history.state, call)
-    case = Case(history, after, result, call.by_name(), call.now_ms)
-    cases = [case]
-    if isinstance(after, worker.State):
-        before = {job.id: job for job in history.state.jobs}
-        cases = [replace(case, job=before.get(new.id, new), new=new) for new in after.jobs]
-    conditions = _conditions(call.operation)
-    return {f"{call.operation}: {name}" for name, holds in conditions.items() if any(map(holds, cases))}
+        names = [f"{call.operation}: SIGKILL at {call.killed_at}"]
+    else:
+        names = [f"{call.operation}: {_effect(step)}"]
+        if conditions := [item for item in _conditions(call.operation).items() if item[0] not in except_for]:
+            cases = _cases(step)
+            names += [name for name, holds in conditions if any(map(holds, cases))]
+    return [name for name in names if name not in except_for]
+
+
+def _effect(step: Transition) -> str:
+    """Name what a call does, so that a new operation has some situations even if nobody has listed any."""
+    if step.jobs.updated:
+        old, new = step.jobs.updated[0]
+        return f"from {old.status} to {new.status}"
+    if step.changes_state:
+        return "a change"
+    return "no change, with a result" if step.result else "no change"
+
+
+def _cases(step: Transition) -> list[Case]:
+    case = partial(Case, step.history, step.after, step.result, step.call.by_name(), step.now_ms)
+    if not isinstance(step.after, worker.State):
+        return [case()]
+    before = {job.id: job for job in step.before.jobs}
+    return [case(job=before.get(new.id, new), new=new) for new in step.after.jobs]

@@ -19,7 +19,7 @@ SETTINGS = settings(
 )
 
 MAX_SHRINKING_S = 15
-"""The limit for Hypothesis's shrinker, whose own is five minutes, and again for ``shrinking.py``."""
+"""The limit for Hypothesis's shrinker, whose own is five minutes."""
 
 RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
 
@@ -47,6 +47,9 @@ class Bare:
 
     def __bool__(self) -> bool:
         return False
+
+    def __repr__(self) -> str:
+        return "falsy_callback"
 
 
 class Returning:
@@ -96,6 +99,8 @@ def assert_same(actual: object, expected: object, name: str) -> None:
         for index in range(len(expected)):
             part = f"{name}.{fields[index]}" if fields else f"{name}[{index}]"
             assert_same(actual[index], expected[index], part)
+    elif isinstance(actual, tuple) and isinstance(expected, tuple):
+        raise AssertionError(f"{name} has a length of {len(actual)}, expected {len(expected)}")
 
     if type(actual) is not type(expected) or actual != expected:
         outcome = f"raises {actual.value}" if isinstance(actual, Enum) else f"is {actual!r}"  # see ``result_of``

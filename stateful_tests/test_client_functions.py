@@ -7,8 +7,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaos.targets import Call, Client
+from chaos.targets import Client
 from model import client as model
+from model.calls import Call
+from stateful_tests.journal import JOURNAL
 from stateful_tests.support import SETTINGS, assert_same, result_of
 
 # parse_line
@@ -23,6 +25,7 @@ TYPOS = [b"0", b"+", b"-", b"_", b" ", b"\t", b"\r", b"\n", b"e", "\N{ARABIC-IND
 def check_line(client, line):
     if len(line) == model.MAX_LINE_BYTES + 1:
         return  # the exercise does not say whether the LF counts
+    JOURNAL.start_over()
     event = model.parse_line(line)
     expected = model.Error.BAD_LINE if event is None else tuple(event)
     result = result_of(lambda: client.parse_line(line), model.Error)
@@ -53,9 +56,11 @@ def test_a_bad_line_is_a_value_error(client):
 def test_replay_returns_the_events_after_the_cursor_unless_the_next_one_is_gone(client, first, length, limit, delta):
     log = [(seq, seq * delta % 1000) for seq in range(first, first + length)]
     for cursor in range(-1, first - 1):
+        JOURNAL.start_over()
         with pytest.raises(client.ResyncRequired):
             client.replay(log, cursor, limit)
     for cursor in range(first - 1, first + length):
+        JOURNAL.start_over()
         assert client.replay(log, cursor, limit) == [(seq, delta) for seq, delta in log if seq > cursor][:limit]
 
 

@@ -9,10 +9,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaos.targets import Client, Worker
+from model.calls import predict
 from model.operations import OPERATIONS
 from stateful_tests.comparison import compare
+from stateful_tests.journal import JOURNAL
 from stateful_tests.scenarios import Program, scenarios, write_rows
 from stateful_tests.support import SETTINGS, Cancelled, assert_same
+from stateful_tests.transcript import different_rows
 
 LOCKED = "database is locked"
 FEWER = settings(SETTINGS, max_examples=60)
@@ -24,9 +27,6 @@ class Transaction:
 
     program: Program
     scenarios: st.SearchStrategy
-
-    def predict(self, state, call):
-        return self.program.target.predict(state, call)
 
 
 @pytest.fixture(
@@ -48,7 +48,7 @@ def operation(request, programs):
 def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data, answer):
     scenario = data.draw(operation.scenarios)
     target = operation.program.target
-    after, expected = operation.predict(scenario.state, scenario.call)
+    after, expected = predict(scenario.state, scenario.call)
     hooks = scenario.call.hooks(scenario.state)
     seen = []
     compare(type(target), operation.program.module, scenario.state, [scenario.call])  # for the plainest report
@@ -62,10 +62,14 @@ def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data
         assert_same(database.call(scenario.call, fault), expected, f"{scenario.call.operation}()")
         database.check_rows(after)
 
-    assert [hook for hook, _, _ in seen] == list(hooks)
+    called = [hook for hook, _, _ in seen]
+    assert called == list(hooks), (
+        f"{scenario.call.operation}() calls the hooks {called}, expected {list(hooks)}\n"
+        "model/operations.py declares the hooks; a call that changes no row, or returns None, has none"
+    )
     for hook, own_rows, committed_rows in seen:
-        assert_same(own_rows, target.model.seen_at(hook, scenario.state, after), f"rows at {hook}")
-        assert_same(committed_rows, after if hooks[hook] else scenario.state, f"committed rows at {hook}")
+        assert_same(own_rows, target.model.seen_at(hook, scenario.state, after), f"at {hook}, the call's own rows")
+        assert_same(committed_rows, after if hooks[hook] else scenario.state, f"at {hook}, the committed rows")
 
 
 @FEWER
@@ -87,7 +91,7 @@ def test_a_base_exception_of_a_hook_is_treated_like_any_error(operation, data):
 
 
 def check_failing_hooks(operation, scenario, error_type):
-    after, _ = operation.predict(scenario.state, scenario.call)
+    after, _ = predict(scenario.state, scenario.call)
 
     for failing_hook, is_committed in scenario.call.hooks(scenario.state).items():
         error = error_type(LOCKED)
@@ -105,6 +109,7 @@ def raise_once(error, at):
 
     def fault(hook):
         if hook == at and errors:
+            JOURNAL.comment(f"the hook {hook} raises {error!r}")
             raise errors.pop()
 
     return fault
@@ -115,7 +120,7 @@ def raise_once(error, at):
 def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, begin):
     """A reader makes the COMMIT fail, and a writer the BEGIN. A call that has nothing to write may succeed."""
     scenario = data.draw(operation.scenarios)
-    after, expected = operation.predict(scenario.state, scenario.call)
+    after, expected = predict(scenario.state, scenario.call)
     hooks = []
 
     with operation.program.database(scenario.state) as database:
@@ -123,6 +128,7 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
             is_wal = other.execute("PRAGMA journal_mode").fetchall() == [("wal",)]  # there, a reader blocks nothing
             other.execute("BEGIN IMMEDIATE" if is_wal else begin)
             other.execute("SELECT * FROM sqlite_master").fetchall()
+            JOURNAL.comment(f"during the next call, another connection has run {begin} and a SELECT")
             try:
                 result = database.call(scenario.call, hooks.append)
             except sqlite3.OperationalError:
@@ -130,7 +136,7 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
 
         if after != scenario.state or result != LOCKED:
             assert_same(result, expected if after == scenario.state else LOCKED, f"{scenario.call.operation}()")
-        assert "after-commit" not in hooks
+        assert "after-commit" not in hooks, f"{scenario.call.operation}() calls after-commit, but has not committed"
         database.check_rows(scenario.state)
         database.check_call(scenario.call)
 
@@ -139,7 +145,7 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
 @given(data=st.data())
 def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation, data):
     scenario = data.draw(operation.scenarios)
-    after, _ = operation.predict(scenario.state, scenario.call)
+    after, _ = predict(scenario.state, scenario.call)
     statements = []
     committed = set()
 
@@ -152,9 +158,10 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation,
         database.con.set_trace_callback(before_statement)
         database.call(scenario.call)
 
-    assert committed <= {scenario.state, after}
+    name = scenario.call.operation
+    assert committed <= {scenario.state, after}, f"{name}() commits a part of its change before the rest"
     if after != scenario.state:
-        assert any("BEGIN IMMEDIATE" in statement for statement in statements)
+        assert any("BEGIN IMMEDIATE" in each for each in statements), f"{name}() writes without BEGIN IMMEDIATE"
 
 
 @settings(SETTINGS, max_examples=100)
@@ -162,15 +169,22 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation,
 def test_a_call_and_its_rival_behave_as_if_one_came_first(operation, data):
     """The rival is the model itself. It makes its call just before one of the statements, unless the file is locked."""
     scenario = data.draw(operation.scenarios)
-    between, result = operation.predict(scenario.state, scenario.call)
-    end, rival_result = operation.predict(between, scenario.rival)
+    between, result = predict(scenario.state, scenario.call)
+    end, rival_result = predict(between, scenario.rival)
     call_first = (result, rival_result, end)
-    between, rival_result = operation.predict(scenario.state, scenario.rival)
-    end, result = operation.predict(between, scenario.call)
+    between, rival_result = predict(scenario.state, scenario.rival)
+    end, result = predict(between, scenario.call)
     rival_first = (result, rival_result, end)
 
     for outcome in races(operation, scenario):
-        assert outcome in (call_first, rival_first)
+        if outcome not in (call_first, rival_first):
+            lines = [
+                f"{scenario.call.operation}() has a race condition: no order of the two calls has this outcome",
+                f"if the call came first, the two would give {call_first[0]!r} and {call_first[1]!r}",
+                f"if its rival came first, they would give {rival_first[0]!r} and {rival_first[1]!r}",
+                *different_rows({"with the rival first": rival_first[2], "SQLite has": outcome[2]}),
+            ]
+            raise AssertionError("\n".join(lines))
 
 
 def races(operation, scenario):
@@ -194,9 +208,10 @@ def race(operation, scenario, position):
         def before_statement(sql):
             if len(statements) == position:
                 with suppress(sqlite3.OperationalError):
-                    after, result = operation.predict(database.committed(), scenario.rival)
+                    after, result = predict(database.committed(), scenario.rival)
                     write_rows(database.path, after)
                     rival_results.append(result)
+                    JOURNAL.comment(f"because a rival has run {scenario.rival} before the {sql.split()[0]}: {result!r}")
             statements.append(sql)
 
         database.con.set_trace_callback(before_statement)

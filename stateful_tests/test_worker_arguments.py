@@ -15,8 +15,10 @@ from hypothesis import strategies as st
 
 from model import worker as model
 from model.arguments import ATTEMPTS, DURATIONS, History, Kind
+from model.calls import Call, predict
 from model.operations import OPERATIONS, QUEUE
-from stateful_tests.scenarios import plainest_call
+from stateful_tests.journal import JOURNAL
+from stateful_tests.scenarios import typical_call
 from stateful_tests.support import SETTINGS, assert_same
 
 
@@ -78,8 +80,8 @@ def queue_of(*jobs):
     return model.State(tuple(rows))
 
 
-READY = queue_of(("leased", "leased"), ("pending", "pending"), ("dead", "dead"))
-"""Every call with valid arguments changes this state."""
+READY = queue_of(("leased", "leased"), ("pending", "pending"), ("dead", "dead"), ("done", "done"))
+"""Every operation has something to do in this state."""
 IDLE = queue_of(("a", "done"))
 """No call changes this state, so an argument that is checked only where it is used goes unnoticed."""
 CONFLICTING = model.State((queue_of(("a", "pending")).jobs[0]._replace(qty=6, deadline=1),))
@@ -87,7 +89,7 @@ CONFLICTING = model.State((queue_of(("a", "pending")).jobs[0]._replace(qty=6, de
 
 TRANSACTIONS = [operation for operation in QUEUE if operation.is_transaction]
 VALID_ARGUMENTS = {
-    **{each.name: plainest_call(each, History(READY, now_ms=10)).by_name() for each in TRANSACTIONS},
+    **{each.name: typical_call(each, History(READY, now_ms=10)).by_name() for each in TRANSACTIONS},
     "retry_delay": {"attempt": 2, "base_ms": 1, "cap_ms": 60_000, "jitter": 0.5},
     "run_once": {"owner": "w", "clock": lambda: 10, "send": lambda _event: True, "jitter": 0.5, "lease_ms": 100},
 }
@@ -128,36 +130,50 @@ def check_arguments_are_kept(worker, con, function, arguments):
             return worker.retry_delay(**arguments)
         return getattr(worker, function)(con=con, **arguments)
     finally:
-        assert {name: arguments[name] for name in original} == original
+        assert {name: arguments[name] for name in original} == original, f"{function}() modifies its arguments"
 
 
-def call_with(worker, con, parameter, value, **others):
-    """Call a function with this value for one parameter, or for one key of it, and valid values for the others."""
+def arguments_with(parameter, value, **others):
+    """Return a function's name, and arguments with this value for one parameter or key, and valid ones otherwise."""
     function, name, *keys = parameter.split(".")
     arguments = copy.deepcopy(VALID_ARGUMENTS[function] | others)
     if keys:
         arguments[name][keys[0]] = value
     else:
         arguments[name] = copy.copy(value)
-    return check_arguments_are_kept(worker, con, function, arguments)
+    return function, arguments
+
+
+def ready_for(parameter, values):
+    """Return ``READY`` or, for the id of a job, a queue with such jobs. An unknown id may be a ValueError anyway."""
+    function, _, name = parameter.partition(".")
+    if name != "job_id":
+        return READY
+    status = VALID_ARGUMENTS[function][name]  # the jobs of READY are named after their statuses
+    return queue_of(*((str(value), status) for value in values))
+
+
+def is_refused_by_the_model(state, function, arguments):
+    """A well-formed argument may be a ValueError for another reason, such as a ticket that is stale."""
+    is_transaction = OPERATIONS.get(function) in TRANSACTIONS
+    return is_transaction and predict(state, Call.of(function, **arguments))[1] is model.Error.VALUE_ERROR
 
 
 @pytest.mark.parametrize("parameter", PARAMETERS)
 def test_the_bounds_are_accepted(programs, worker, parameter):
     for value in PARAMETERS[parameter].valid:
-        state = queue_of((value, "dead")) if parameter == "redrive.job_id" else READY
-        with programs["worker"].database(state) as database:
-            call_with(worker, database.con, parameter, value)
-            assert not database.con.in_transaction
+        state = ready_for(parameter, [value])
+        function, arguments = arguments_with(parameter, value)
+        if not is_refused_by_the_model(state, function, arguments):
+            with programs["worker"].database(state) as database:
+                check_arguments_are_kept(worker, database.con, function, arguments)
+                assert not database.con.in_transaction, "a transaction is left open"
 
 
 @pytest.mark.parametrize("parameter", PARAMETERS)
 def test_an_invalid_argument_raises_value_error_and_changes_nothing(programs, worker, parameter):
     values = PARAMETERS[parameter].invalid
-    states = [READY, IDLE, CONFLICTING]
-    if parameter == "redrive.job_id":  # without such a job, the error is a ValueError anyway
-        states.append(queue_of(*((str(value), "dead") for value in values)))
-    for state in states:
+    for state in dict.fromkeys([READY, IDLE, CONFLICTING, ready_for(parameter, values)]):
         with programs["worker"].database(state) as database:
             for value in values:
                 changes = database.con.total_changes  # this also counts those that are rolled back
@@ -181,8 +197,9 @@ def is_rejected(worker, con, parameter, value):
     arguments = operation.arguments if operation else []
     modes = [{each.name: word} for each in arguments if isinstance(each.allowed, tuple) for word in each.allowed]
     for mode in modes or [{}]:
+        JOURNAL.start_over()  # the earlier calls were rejected
         with suppress(ValueError):
-            call_with(worker, con, parameter, value, **mode)
+            check_arguments_are_kept(worker, con, *arguments_with(parameter, value, **mode))
             return False
     return True
 
@@ -216,6 +233,7 @@ def test_the_errors_are_exceptions(worker):
 @example(attempt=16, bounds=[1, 60_000], jitter=1)
 @example(attempt=16, bounds=[60_000, 60_000], jitter=1)
 def test_retry_delay_matches_the_model(worker, attempt, bounds, jitter):
+    JOURNAL.start_over()
     base_ms, cap_ms = bounds
     expected = model.retry_delay(attempt, base_ms, cap_ms, jitter)
     assert_same(worker.retry_delay(attempt, base_ms, cap_ms, jitter), expected, "retry_delay()")

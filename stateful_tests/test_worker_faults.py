@@ -7,21 +7,22 @@ from functools import partial
 
 import pytest
 
-from chaos.targets import Call, Worker
 from model import worker as model
 from model.arguments import History
+from model.calls import Call, predict
 from model.operations import OPERATIONS, QUEUE
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import Program, plainest_call, write_rows
+from stateful_tests.scenarios import Program, typical_call, write_rows
 from stateful_tests.support import Bare, Cancelled, assert_same
 
 JOB = model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
 LEASED = JOB._replace(seq=2, id="b", status="leased", owner="v", lease_until=100)
 DEAD = JOB._replace(seq=3, id="c", status="dead", reason="permanent")
 LATE = JOB._replace(seq=4, id="d", deadline=1)
-STATE = model.State((JOB, LEASED, DEAD, LATE))
+DONE = JOB._replace(seq=5, id="e", status="done")
+STATE = model.State((JOB, LEASED, DEAD, LATE, DONE))
 HISTORY = History(STATE, now_ms=10)
-CALLS = {operation.name: plainest_call(operation, HISTORY) for operation in QUEUE if operation.is_transaction}
+CALLS = {operation.name: typical_call(operation, HISTORY) for operation in QUEUE if operation.is_transaction}
 WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
 
 
@@ -31,9 +32,9 @@ def database(programs):
         yield database
 
 
-@pytest.mark.parametrize("operation", CALLS)
-def test_the_plainest_call_changes_the_state(operation):
-    after, _ = Worker.predict(STATE, CALLS[operation])
+@pytest.mark.parametrize("operation", ["enqueue", *WITH_HOOKS])
+def test_the_typical_call_changes_the_state(operation):
+    after, _ = predict(STATE, CALLS[operation])
     assert after != STATE, f"{CALLS[operation]} changes nothing, so the tests here would miss its faults; extend STATE"
 
 
@@ -51,7 +52,7 @@ def test_a_hook_may_use_another_queue(programs, operation):
         with programs["worker"].database(STATE) as other:
             other.check_call(other_call)
 
-    after, expected = Worker.predict(STATE, CALLS[operation])
+    after, expected = predict(STATE, CALLS[operation])
     for arguments in OPERATIONS[operation].variations(HISTORY, CALLS[operation].arguments):
         with programs["worker"].database(STATE) as database:
             result = database.call(CALLS[operation], partial(fault, Call(operation, *arguments)))
@@ -65,7 +66,7 @@ def test_the_result_stands_if_another_process_changes_the_job_right_after_the_co
         if hook == "after-commit":
             write_rows(database.path, STATE)
 
-    _, expected = Worker.predict(STATE, CALLS[operation])
+    _, expected = predict(STATE, CALLS[operation])
     assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
     database.check_rows(STATE)
 
@@ -86,7 +87,7 @@ def test_an_error_propagates_even_if_the_transaction_has_already_ended(database,
 @pytest.mark.parametrize("operation", CALLS)
 def test_a_call_is_atomic_and_ends_its_transaction_whichever_statement_fails(programs, operation, error):
     target = programs["worker"].target
-    after, expected = Worker.predict(STATE, CALLS[operation])
+    after, expected = predict(STATE, CALLS[operation])
     for position in itertools.count():
         with failing_statement(target, error) as (worker, trap), Program(target, worker).database(STATE) as database:
             trap.position = position

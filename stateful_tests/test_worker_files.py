@@ -8,9 +8,12 @@ from contextlib import closing, suppress
 
 import pytest
 
-from chaos.targets import Call, Worker, select
+from chaos.targets import Worker, select
 from model import worker as model
+from model.calls import Call
+from model.tables import row_types
 from stateful_tests.failing_statements import failing_statement
+from stateful_tests.journal import JOURNAL
 from stateful_tests.scenarios import Database, write_rows
 from stateful_tests.support import Cancelled, Returning, count_descriptors
 
@@ -34,6 +37,7 @@ def settings_of(con):
 def create_as_another_program(path, journal_mode="DELETE"):
     with closing(sqlite3.connect(path)) as con:
         con.executescript(f"PRAGMA journal_mode = {journal_mode}; {SCHEMA}")
+    JOURNAL.comment("the file exists, with the schema of the exercise; open_queue must add anything else that it needs")
 
 
 # open_queue
@@ -42,8 +46,12 @@ def create_as_another_program(path, journal_mode="DELETE"):
 def test_a_new_queue_has_the_columns_of_the_exercise(worker, path):
     with closing(worker.open_queue(str(path))) as con, closing(sqlite3.connect(":memory:")) as expected:
         expected.executescript(SCHEMA)
-        for query in ("PRAGMA table_info(jobs)", "PRAGMA table_info(redrives)"):
-            assert select(con, query) == select(expected, query)
+        for table, row_type in row_types(model.State).items():
+            columns = select(con, f"PRAGMA table_info({table})")
+            assert [name for _, name, *_ in columns] == list(row_type._fields)
+            # Further columns may follow those of the exercise, if the model has them, too.
+            for position, column in enumerate(select(expected, f"PRAGMA table_info({table})")):
+                assert columns[position] == column
 
 
 @pytest.mark.parametrize("second_job", [JOB._replace(seq=2), JOB._replace(seq=2, id="b", status="lost")])
@@ -128,7 +136,7 @@ def test_another_process_may_create_the_tables_just_before_the_write_lock_is_tak
         return con
 
     monkeypatch.setattr(sqlite3, "connect", connect_and_trace)
-    programs["worker"].target.load().open_queue(str(path)).close()
+    JOURNAL.attach(programs["worker"].target.load()).open_queue(str(path)).close()
     monkeypatch.undo()
     assert Worker.read_committed(path) == model.State()
 

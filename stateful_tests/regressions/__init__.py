@@ -1,4 +1,4 @@
-"""Failures of the state machines, kept as plain tests. The gate runs them first.
+"""Failures of the model check and the state machines, kept as plain tests. The gate runs them first.
 
-A state machine that fails writes such a test to the results directory. To keep it, copy it here.
+A check that fails writes such a test to the results directory. To keep it, copy it here.
 """

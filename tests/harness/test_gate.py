@@ -12,9 +12,9 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.harness.project import ROOT, append, edit, gate, harness, paste, run, work_in_a_copy
 from tests.waiting import eventually
 
-ROOT = Path(__file__).parents[2]
 LATE_LEASE = ("AND :now_ms < lease_until", "AND :now_ms <= lease_until")
 EARLY_COMMIT = ('_reach(fault, "after-total")', 'con.executescript("BEGIN"); _reach(fault, "after-total")')
 EARLY_AUDIT = ('_reach(fault, "after-audit")', 'con.executescript("BEGIN IMMEDIATE"); _reach(fault, "after-audit")')
@@ -53,37 +53,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.essential, pytest.mark.timeou
 
 @pytest.fixture(autouse=True)
 def _work_in_a_copy(tmp_path, monkeypatch):
-    for name in (".ci", "chaos", "model", "stateful_tests"):
-        shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("worker.py", "worker_postgres.py", "client.py", "conftest.py", "pyproject.toml"):
-        shutil.copy(ROOT / name, tmp_path)
-    for file in tmp_path.glob("stateful_tests/regressions/test_*.py"):
-        file.unlink()
-    for name in [name for name in os.environ if name.startswith(("PYTEST_", "GITHUB_"))]:
-        monkeypatch.delenv(name)
-    monkeypatch.chdir(tmp_path)
-
-
-def run(*command):
-    process = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)  # noqa: S603
-    print(process.stdout)  # pytest shows it if the test fails
-    return process
-
-
-def paste(output, label):
-    """Run the one command that the output has after this label."""
-    (command,) = re.findall(rf"^{label}: (.*)$", output, re.MULTILINE)
-    return run("sh", "-c", command)
-
-
-def gate(*arguments):
-    return run(sys.executable, ".ci/gate.py", *arguments)
-
-
-def edit(name, old, new):
-    source = Path(name).read_text()
-    assert source.count(old) == 1
-    Path(name).write_text(source.replace(old, new))
+    work_in_a_copy(tmp_path, monkeypatch)
 
 
 def replace_engine(status=0, program=STAND_IN):
@@ -93,7 +63,8 @@ def replace_engine(status=0, program=STAND_IN):
 def replace_stateful_tests(source):
     for file in Path("stateful_tests").glob("test_*.py"):
         file.unlink()
-    Path("stateful_tests/test_first.py").write_text("import pytest\n@pytest.mark.machine\ndef test_first(): pass")
+    marks = "@pytest.mark.model_check\n@pytest.mark.machine"
+    Path("stateful_tests/test_first.py").write_text(f"import pytest\n{marks}\ndef test_first(): pass")
     Path("stateful_tests/test_it.py").write_text(source)
 
 
@@ -172,18 +143,14 @@ def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
 
 def add_heartbeat(*files):
     """Follow the manual, as far as it concerns these files."""
-    section = (ROOT / "docs/lease-queue.md").read_text().partition("## Add an operation")[2]
+    section = (ROOT / "docs/lease-queue.md").read_text().partition("## Add an operation")[2].partition("\n## ")[0]
     blocks = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
     assert list(blocks) == HEARTBEAT_FILES
     for name in files:
         if name == "model/operations.py":
             edit(name, "\n)\n\nRECEIVER", f"\n{blocks[name].strip()},\n)\n\nRECEIVER")
         else:
-            Path(name).write_text(f"{Path(name).read_text()}\n\n{blocks[name]}")
-
-
-def harness(*arguments):
-    return run(sys.executable, "-m", "stateful_tests", "--seed", "1", *arguments)
+            append(name, blocks[name])
 
 
 @pytest.mark.slow
@@ -206,6 +173,18 @@ def test_an_operation_is_added_as_the_manual_says():
 
 
 @pytest.mark.slow
+def test_a_design_bug_is_reported_as_the_manual_shows():
+    add_heartbeat(*HEARTBEAT_FILES)
+    by_owner = '"SELECT 0, deadline FROM jobs WHERE id = :id AND owner = :owner AND :now_ms < lease_until"'
+    edit("worker.py", "_HELD, held)\n        if row is None or", f"{by_owner}, held)\n        if row is None or")
+    is_owner = "(job.id, job.owner) == (ticket.id, ticket.owner) and now_ms < job."
+    edit("model/worker.py", "ticket == ticket_of(job) and now_ms < ticket.", is_owner)
+    output = harness("--worker", "worker.py").stdout
+    shown = re.search(r"```text\n(error: heartbeat.*?)```", (ROOT / "docs/lease-queue.md").read_text(), re.DOTALL)[1]
+    assert [part for part in shown.split("...\n") if part not in output] == []
+
+
+@pytest.mark.slow
 def test_an_operation_that_can_never_succeed_fails_with_a_message():
     add_heartbeat(*HEARTBEAT_FILES)
     edit("model/worker.py", "now_ms < ticket.lease_until < job.deadline", "False")
@@ -213,7 +192,9 @@ def test_an_operation_that_can_never_succeed_fails_with_a_message():
     assert "no call of heartbeat has changed the state" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
     process = harness("-x", "--worker", "worker.py")
     assert process.returncode == 1
-    assert "error: no sequence has reached heartbeat: a change; " in process.stdout
+    assert "error: in the model check, no call of heartbeat changes a row" in process.stdout
+    process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py")
+    assert "no sequence has reached heartbeat: up to the deadline; heartbeat: SIGKILL at " in process.stdout
 
 
 @pytest.mark.parametrize(
@@ -252,7 +233,8 @@ def test_the_harness_needs_three_packages_and_shows_its_coverage(monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(Path("hidden").resolve()))
     process = harness("--client", "client.py")
     assert process.returncode == 0
-    assert re.search(r"client.py: all \d+ situations were reached; the rarest:\n +\d+ sequences  \w+: ", process.stdout)
+    assert re.search(r"model/client.py: \d+ states, [\d,]+ transitions \(calls <= 4, ledger <= 3\)\n", process.stdout)
+    assert re.search(r"client.py: \d+ situations, and 150 random sequences\n", process.stdout)
 
 
 @pytest.mark.slow
@@ -287,6 +269,12 @@ def test_some_arguments_run_only_the_engine(arguments):
     note = "note: worker_postgres.py uses a database server, so only the engine checks it\n"
     assert process.returncode == 2
     assert process.stdout.startswith(f"{note if 'postgres' in arguments else ''}engine: --seed=7 {arguments}\n")
+
+
+def test_widen_is_refused_if_only_the_engine_runs():
+    process = gate("worker.py", "--widen", "1")
+    assert process.returncode == 2
+    assert "error: --widen is for the harness" in process.stdout
 
 
 def test_with_block_network_a_solution_never_runs_outside_the_guard():

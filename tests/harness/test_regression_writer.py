@@ -1,4 +1,4 @@
-"""A mismatch is shortened, and written as a test that fails on the bug, passes after the fix, and passes ruff."""
+"""A mismatch has few calls, and is written as a test that fails on the bug, passes after the fix, and passes ruff."""
 
 import runpy
 import subprocess
@@ -8,12 +8,13 @@ from random import Random
 
 import pytest
 
-from chaos.targets import PROJECT_ROOT, REOPEN, Call, Client, Worker
+from chaos.targets import PROJECT_ROOT, Client, Worker
 from model import worker as model
 from model.arguments import History
+from model.calls import REOPEN, Call, Transition
 from stateful_tests.comparison import Comparison, Mismatch, compare
+from stateful_tests.machine import run_openings
 from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.shrinking import shrink
 from stateful_tests.transcript import Transcript
 from tests.mutation.corpus import find_implementation
 
@@ -27,10 +28,10 @@ def load_mutant(target, name, directory):
     return target(find_implementation(target.name, name).write_to(directory)).load()
 
 
-def shortest_mismatch(target, module, calls, state=None):
+def mismatch_in(target, module, calls, state=None):
     with pytest.raises(Mismatch) as raised:
         compare(target, module, state or target.model.State(), calls)
-    return shrink(raised.value)
+    return raised.value.transcript
 
 
 def run_test_in(file, module, database):
@@ -46,9 +47,10 @@ def check_with_ruff(*files):
 
 def test_only_the_calls_that_matter_are_shown(tmp_path):
     mutant = load_mutant(Worker, "a lease is over one ms late", tmp_path)
-    calls = [REOPEN, ENQUEUE, ENQUEUE, Call("enqueue", "b", 5, 0, 9, 2), CLAIM, CLAIM, LATE_FINISH]
+    with pytest.raises(Mismatch) as raised:
+        run_openings(Worker, mutant)
     ticket = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
-    assert str(shortest_mismatch(Worker, mutant, calls)).splitlines() == [
+    assert str(raised.value).splitlines() == [
         "finish() is 'pending', expected False",
         "",
         "    con = open_queue(path)",
@@ -89,7 +91,7 @@ def test_only_the_calls_that_matter_are_shown(tmp_path):
 )
 def test_the_test_fails_on_the_bug_and_passes_after_the_fix(tmp_path, target, name, calls, state):
     mutant = load_mutant(target, name, tmp_path)
-    file = write_regression_test(shortest_mismatch(target, mutant, calls, state), tmp_path)
+    file = write_regression_test(mismatch_in(target, mutant, calls, state), tmp_path)
     run_test_in(file, target.shipped().load(), tmp_path / "fixed.db")
     with pytest.raises((Exception, pytest.fail.Exception)):
         run_test_in(file, mutant, tmp_path / "broken.db")
@@ -112,7 +114,7 @@ def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
         with closing(Comparison(target, module, target.model.State())) as run:
             history = History(run.state)
             for _ in range(length):
-                history = target.advance(history, run.check(random_call(target, history, random)).call)
+                history = Transition(history, run.check(random_call(target, history, random)).call).next_history()
         transcript = Transcript(target, run.initial_state, run.steps, "", run.state, None)
         files.append(write_regression_test(transcript, tmp_path))
         run_test_in(files[-1], module, tmp_path / f"{length}.db")

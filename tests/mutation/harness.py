@@ -131,7 +131,7 @@ def _first_failure(exercise: str, options: list[str], seed: int, favorites: Sequ
         [
             *["-p", "xdist", "-p", "timeout", "-p", "hypothesispytest", "-p", "no:cacheprovider"],
             *["-n0", "-x", "--tb=no", f"--timeout={TEST_TIMEOUT_S}", f"--hypothesis-seed={seed}"],
-            *["stateful_tests", *options, "-k", exercise],
+            *["stateful_tests", *options, "-k", exercise, "-m", "not model_check"],  # a mutant changes no model
         ],
         plugins=[order],
     )

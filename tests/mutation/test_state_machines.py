@@ -7,9 +7,12 @@ from pathlib import Path
 import pytest
 from hypothesis import seed
 
+from model.arguments import History
+from model.calls import Transition
 from stateful_tests.comparison import Mismatch
-from stateful_tests.machine import run_machine
-from stateful_tests.shrinking import shrink
+from stateful_tests.machine import run_machine, run_openings
+from stateful_tests.openings import openings
+from stateful_tests.situations import all_situations, situations_of
 from stateful_tests.test_client import ReceiverMachine
 from stateful_tests.test_worker import LeaseQueueMachine
 from tests.mutation.corpus import find_implementation, shipped_file
@@ -80,20 +83,26 @@ def seeded(exercise, number):
     return seed(number)(type("Seeded", (MACHINES[exercise],), {}))
 
 
-def mismatch_with(exercise, source, directory, seed_number=0):
-    machine = seeded(exercise, seed_number)
+def run_only_the_openings(machine, module):
+    run_openings(machine.target, module)
+
+
+def run_both(machine, module):
+    run_openings(machine.target, module)
+    run_machine(machine, module)
+
+
+def mismatch_with(exercise, source, directory, run=run_both):
+    machine = seeded(exercise, 0)
     file = directory / f"{exercise}.py"
     file.write_text(source)
     with pytest.raises(Mismatch) as failure:
-        run_machine(machine, machine.target(file).load())
+        run(machine, machine.target(file).load())
     return failure.value
 
 
 def report_on(exercise, mutant_name, directory):
-    """Return the lines of the shrunk failure."""
-    return str(shrink(mismatch_with(exercise, find_implementation(exercise, mutant_name).source, directory))).split(
-        "\n"
-    )
+    return str(mismatch_with(exercise, find_implementation(exercise, mutant_name).source, directory)).split("\n")
 
 
 def calls_in(report):
@@ -107,13 +116,23 @@ def changed_worker(old, new):
     return source.replace(old, new)
 
 
-def test_a_late_finish_is_found_shrunk_and_reproducible(tmp_path):
+def test_a_late_finish_is_found_in_three_calls(tmp_path):
     source = find_implementation("worker", "a late finish is accepted while no one else claims").source
     mismatch = mismatch_with("worker", source, tmp_path)
-    assert calls_in(str(shrink(mismatch)).split("\n")) == [
+    assert calls_in(str(mismatch).split("\n")) == [
         'enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
         'claim(con, "v", now_ms=0, lease_ms=5)',
         f'finish(con, {FIRST_TICKET}, "retry", now_ms=5, delay_ms=0)',
+    ]
+
+
+@pytest.mark.slow
+def test_hypothesis_finds_and_shrinks_a_bug_that_no_opening_shows(tmp_path):
+    source = changed_worker("reason = NULL\nWHERE seq", "reason = iif(:owner = 'w', 'retry', NULL)\nWHERE seq")
+    mismatch = mismatch_with("worker", source, tmp_path)
+    assert calls_in(str(mismatch).split("\n")) == [
+        'enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
+        'claim(con, "w", now_ms=0, lease_ms=5)',
     ]
     assert "@reproduce_failure(" in "".join(mismatch.__notes__)
 
@@ -132,7 +151,7 @@ def test_a_bug_that_only_a_kill_shows_is_found_and_shrunk(tmp_path):
 def test_a_wrong_total_is_found_and_shrunk(tmp_path):
     report = report_on("client", "a total forgets what it was", tmp_path)
     assert report[0] == "rows.checkpoint[0].total is 7, expected 14"
-    assert calls_in(report) == [r'answers_to(client, path, [b"EVENT 0 7\n", b"EVENT 0 7\n", b"EVENT 1 7\n"])']
+    assert calls_in(report) == ["apply_event(con, seq=0, delta=7)", "apply_event(con, seq=1, delta=7)"]
 
 
 @pytest.mark.slow
@@ -141,7 +160,7 @@ def test_a_wrong_total_is_found_and_shrunk(tmp_path):
     [
         ("worker", "a new job has the token 1", "rows.jobs[0].token is 1, expected 0"),
         ("worker", "the ticket has the attempt before", "claim()['attempt'] is 0, expected 1"),
-        ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'dead'"),
+        ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'pending'"),
         ("worker", "the audit has the next token", "rows.redrives[0].token is 1, expected 0"),
         ("client", "the ACK has no LF", r"consume_line() is b'ACK 0', expected b'ACK 0\n'"),
         ("client", "RESUME names the next event", r"answers_to() is b'RESUME 0\nACK 0\n', expected b'RESUME -1\n"),
@@ -153,24 +172,32 @@ def test_a_mutant_of_each_other_operation_is_found(tmp_path, exercise, mutant_na
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), OFF_BY_ONE, ids=[new for _, new in OFF_BY_ONE])
-def test_every_comparison_that_is_off_by_one_is_found(tmp_path, old, new):
-    assert "expected" in shrink(mismatch_with("worker", changed_worker(old, new), tmp_path)).problem
+def test_every_comparison_that_is_off_by_one_is_found_whatever_the_seed(tmp_path, old, new):
+    assert (
+        "expected"
+        in mismatch_with("worker", changed_worker(old, new), tmp_path, run_only_the_openings).transcript.problem
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NEED_A_HISTORY)
-def test_a_bug_that_needs_a_history_is_found_and_shrunk(tmp_path, name):
-    transcript = shrink(mismatch_with("worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path))
+def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_path, name):
+    transcript = mismatch_with(
+        "worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path, run_only_the_openings
+    ).transcript
     assert "expected" in transcript.problem
     assert 3 <= len(transcript.steps) <= 8
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("exercise", MACHINES)
-def test_every_situation_is_reached_in_several_sequences(exercise):
-    machine = seeded(exercise, 1)
-    coverage = run_machine(machine, machine.target.shipped().load())
-    assert {situation: count for situation, count in coverage.items() if count < 10} == {}
+def test_every_situation_has_an_opening_that_ends_in_it(exercise):
+    target = MACHINES[exercise].target
+    for situation in all_situations(target):
+        *earlier, last = openings(target)[situation]
+        history = History(target.model.State())
+        for call in earlier:
+            history = Transition(history, call).next_history()
+        assert situation in situations_of(Transition(history, last))
 
 
 @pytest.mark.slow

@@ -1,6 +1,6 @@
 """The adapter for the event receiver exercise: the check file for any solution that is written like ``client.py``.
 
-It has a function for each operation of the model in ``client_model``. Reproducers show the source of these functions.
+``adapters`` adds a function for each transaction of the model. Reproducers show the source of all functions.
 """
 
 import asyncio
@@ -10,13 +10,14 @@ import sqlite3
 from typing import Any
 
 from fencepost.gate.exercises.client_model import RECEIVER
-from fencepost.gate.exercises.model.client import Checkpoint, Entry, State
+from fencepost.gate.exercises.model.client import State
+from fencepost.gate.exercises.model.tables import row_types
 from fencepost.gate.exercises.tables import Tables
 from fencepost.storage.interception.failpoints import reach
 
 MODEL = RECEIVER
 MODEL_ON_A_SERVER = RECEIVER
-TABLES = Tables(State, {"checkpoint": Checkpoint, "ledger": Entry})
+TABLES = Tables(State, row_types(State))
 
 client: Any = None
 """The module of the solution. It is None until ``Exercise.import_code`` sets it."""
@@ -26,14 +27,6 @@ last_port = [0]
 
 def open(path: str) -> sqlite3.Connection:
     return client.open_store(path)
-
-
-def apply_event(con: sqlite3.Connection, seq: int, delta: int) -> bool:
-    return client.apply_event(con, seq, delta, fault=reach)
-
-
-def consume_line(con: sqlite3.Connection, line: bytes) -> bytes:
-    return client.consume_line(con, line, fault=reach)
 
 
 def receive(con: sqlite3.Connection, sent: bytes) -> bytes:

@@ -15,10 +15,12 @@ from functools import cache, cached_property
 from itertools import product
 
 from fencepost.gate.exercises.model import client as reference
+from fencepost.gate.exercises.model import operations
+from fencepost.gate.exercises.model.arguments import HUGE_SEQ, MALFORMED_LINES, History
 from fencepost.gate.exercises.model.client import MAX_DELTA, Checkpoint, Error, State, format_line
-from fencepost.gate.exercises.model.operations import OPERATIONS
-from fencepost.gate.exercises.reference_errors import as_step
-from fencepost.model.base import Call, Invariant, Model, Raised, Step
+from fencepost.gate.exercises.model.guarantees import RECEIVER_GUARANTEES
+from fencepost.gate.exercises.reference import ReferenceModel
+from fencepost.model.base import Call, Model, Step
 
 DELTA = 7
 """An arbitrary valid delta."""
@@ -26,30 +28,9 @@ DELTA = 7
 NO_SEQ = Checkpoint().last
 """The seq that RESUME reports before the first event."""
 
-HUGE_SEQ = 10**50
-"""A seq that fits into a line, but not into an SQLite integer."""
-
-MALFORMED_LINES = (
-    b"",
-    b"\n",
-    b"EVENT 0 0",
-    b"EVENT 0 0\r\n",
-    b"EVENT 00 0\n",
-    b"EVENT 0 -0\n",
-    b"EVENT 0 +7\n",
-    b"EVENT 0 07\n",
-    b"EVENT 0 1001\n",
-    b"EVENT 0 -1001\n",
-    b"EVENT -1 0\n",
-    b"EVENT  0 0\n",
-    b"EVENT 0 0 \n",
-    b"EVENT 0 0\n\n",
-    b"event 0 0\n",
-)
-
 
 @dataclass(frozen=True)
-class Receiver(Model):
+class Receiver(ReferenceModel):
     """A finite part of the event receiver's state space. The fields bound the calls that are made."""
 
     max_events: int = 5
@@ -60,6 +41,8 @@ class Receiver(Model):
     """Whether to call ``receive``, which runs a whole session."""
     smaller: Sequence[Model] = field(default=(), repr=False)
 
+    table = tuple(each for each in operations.RECEIVER if each.is_transaction or each.name == "receive")
+    guarantees = RECEIVER_GUARANTEES
     empty = State()
     _allows_writes_between_commits = True  # the contract lets sessions overlap, and commits each event on its own
 
@@ -67,29 +50,6 @@ class Receiver(Model):
     def large(self) -> Model:
         """The same model with wider bounds, for random call sequences."""
         return Receiver(max_events=40, deltas=(DELTA, 0, -MAX_DELTA, MAX_DELTA, 1), calls_receive=True)
-
-    @property
-    def hooks(self) -> dict[str, dict[str, bool]]:
-        return {name: dict(OPERATIONS[name].hooks) for name in ("apply_event", "consume_line")}
-
-    @property
-    def invariants(self) -> dict[str, Invariant]:
-        return {
-            "the total is the sum of the ledger": _total_is_sum_of_ledger,
-            "a processed event is never changed or removed": _ledger_only_grows,
-            "an acknowledged event is in the ledger": _acknowledged_event_is_stored,
-        }
-
-    # Operations
-
-    def apply_event(self, state: State, seq: int, delta: int) -> Step:
-        return as_step(*reference.apply_event(state, seq, delta))
-
-    def consume_line(self, state: State, line: bytes) -> Step:
-        return as_step(*reference.consume_line(state, line))
-
-    def receive(self, state: State, sent: bytes) -> Step:
-        return reference.receive(state, sent)
 
     # Concurrency: see ``Model.between`` and ``Model.beside``
 
@@ -130,6 +90,10 @@ class Receiver(Model):
         if self.calls_receive and next_seq + 2 <= self.max_events:  # a session applies up to two events
             for sent in _sessions(next_seq):
                 yield Call("receive", (sent,))
+        for operation in self.table:
+            if operation.name not in ("apply_event", "consume_line", "receive") and next_seq < self.max_events:
+                for values in product(*(argument.few_options(History(state)) for argument in operation.arguments)):
+                    yield Call(operation.name, values)
 
 
 @cache
@@ -157,25 +121,6 @@ def _sessions(next_seq: int) -> list[bytes]:
         first + gap + second,
         first + second.removesuffix(b"\n"),  # the connection ends in the middle of a line
     ]
-
-
-# The reference model's invariants, in the form that the engine calls
-
-
-def _total_is_sum_of_ledger(before: State, _call: Call, after: State, _result: object) -> bool:
-    # Most transitions change nothing, so ``after is before`` saves computing the sum again.
-    return after is before or reference.checkpoint_matches_ledger(after)
-
-
-def _ledger_only_grows(before: State, _call: Call, after: State, _result: object) -> bool:
-    return reference.ledger_only_grows(before, after)
-
-
-def _acknowledged_event_is_stored(_before: State, call: Call, after: State, result: object) -> bool:
-    if call.function != "consume_line" or isinstance(result, Raised):
-        return True
-    (line,) = call.arguments
-    return reference.is_in_ledger(after, line)
 
 
 RECEIVER = Receiver(smaller=(Receiver(max_events=3, deltas=(DELTA,), calls_receive=True),))

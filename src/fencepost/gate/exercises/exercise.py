@@ -7,6 +7,7 @@ from types import ModuleType
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import listed
+from fencepost.gate.exercises.adapters import load_adapter
 from fencepost.gate.exercises.contract import Contract, read_contract
 from fencepost.gate.exercises.tables import TableState
 from fencepost.gate.target.environment import Environment
@@ -89,8 +90,7 @@ def exercise_solved_by(source: Source) -> str:
 
 def load_exercise(name: str, solution: Path, environment: Environment) -> Exercise:
     """Return the target for a solution, without importing it."""
-    # The adapter will hold the solution in a global variable, so import a private copy of it.
-    adapter = module_at(HERE / f"{name}.py", f"{name} adapter")
+    adapter = load_adapter(name)
     storage = environment.storage
     storage.keep_imported(environment.import_directory)
     table_state = TableState(adapter.TABLES, storage)

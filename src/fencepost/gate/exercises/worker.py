@@ -1,6 +1,6 @@
 """The adapter for the lease queue exercise: the check file for any solution that is written like ``worker.py``.
 
-It has a function for each operation of the model in ``worker_model``. Reproducers show the source of these functions.
+``adapters`` adds a function for each transaction of the model. Reproducers show the source of all functions.
 """
 
 import sqlite3
@@ -8,15 +8,18 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.gate.exercises.model.worker import Audit, Job, State
+from fencepost.gate.exercises.model.tables import row_types
+from fencepost.gate.exercises.model.worker import State
 from fencepost.gate.exercises.tables import Tables
 from fencepost.gate.exercises.worker_model import QUEUE
-from fencepost.model.worker import Lease  # reproducers print this import, so it must be the stable path
-from fencepost.storage.interception.failpoints import reach
+from fencepost.model.worker import Lease  # noqa: F401 - for the added functions; reproducers print this stable path
+from fencepost.storage.interception.failpoints import reach  # noqa: F401 - for the added functions
 
 MODEL = QUEUE
 MODEL_ON_A_SERVER = replace(QUEUE, skips_locked=True)  # there, a claim may skip rows that are locked
-TABLES = Tables(State, {"jobs": Job, "redrives": Audit}, renumbered=("jobs", "redrives"))
+TABLES = Tables(
+    State, row_types(State), renumbered=[name for name, row in row_types(State).items() if "seq" in row._fields]
+)
 
 worker: Any = None
 """The module of the solution. It is None until ``Exercise.import_code`` sets it."""
@@ -24,23 +27,6 @@ worker: Any = None
 
 def open(path: str) -> sqlite3.Connection:
     return worker.open_queue(path)
-
-
-def enqueue(con: sqlite3.Connection, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> bool:
-    return worker.enqueue(con, {"id": job_id, "qty": qty}, now_ms, ttl_ms, max_attempts)
-
-
-def claim(con: sqlite3.Connection, owner: str, now_ms: int, lease_ms: int) -> Lease | None:
-    ticket = worker.claim(con, owner, now_ms, lease_ms, fault=reach)
-    return ticket and Lease(**ticket)
-
-
-def finish(con: sqlite3.Connection, ticket: Lease, outcome: str, now_ms: int, delay_ms: int) -> str | bool:
-    return worker.finish(con, ticket._asdict(), outcome, now_ms, delay_ms, fault=reach)
-
-
-def redrive(con: sqlite3.Connection, job_id: str, now_ms: int, ttl_ms: int, note: str) -> bool:
-    return worker.redrive(con, job_id, now_ms, ttl_ms, note, fault=reach)
 
 
 def run_once(

@@ -14,11 +14,14 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from itertools import combinations, product
 
+from fencepost.gate.exercises.model import arguments as arg
+from fencepost.gate.exercises.model import operations
 from fencepost.gate.exercises.model import worker as reference
-from fencepost.gate.exercises.model.operations import OPERATIONS
+from fencepost.gate.exercises.model.guarantees import QUEUE_GUARANTEES
+from fencepost.gate.exercises.model.operations import Operation
 from fencepost.gate.exercises.model.worker import Job, Lease, State
-from fencepost.gate.exercises.reference_errors import as_step
-from fencepost.model.base import Call, Invariant, Model, Step
+from fencepost.gate.exercises.reference import ReferenceModel, as_step
+from fencepost.model.base import Call, Model, Step
 
 JOB_IDS = "abcdefgh"
 
@@ -28,7 +31,6 @@ QTY = 5
 NOTE = "why"
 """The note that a redrive writes into its audit row."""
 
-OUTCOMES = ("ok", "retry", "permanent")
 NO_DELAY_MS = 0
 
 UNUSUAL_TTL_MS = 9
@@ -52,13 +54,16 @@ RESPONSES_AND_JITTERS = (
 )
 """What ``send`` returns or raises in ``run_once``. The jitter matters only for a retry."""
 
+Choices = dict[str, tuple[object, ...]]
+"""The values to try for some parameters, by name."""
+
 # Exploration meets the same few rows and calls in thousands of states, so they are built once and shared.
 _memoize = lru_cache(maxsize=1 << 16)
 _shared_call = _memoize(Call)
 
 
 @dataclass(frozen=True)
-class Queue(Model):
+class Queue(ReferenceModel):
     """A finite part of the lease queue's state space. The fields bound the calls that are made."""
 
     max_jobs: int = 1
@@ -75,6 +80,8 @@ class Queue(Model):
     """Whether a claim may skip jobs that another client is changing, as with ``SKIP LOCKED``."""
     smaller: Sequence[Model] = field(default=(), repr=False)
 
+    table = tuple(each for each in operations.QUEUE if each.is_transaction or each.name == "run_once")
+    guarantees = QUEUE_GUARANTEES
     empty = State()
 
     @cached_property
@@ -89,39 +96,6 @@ class Queue(Model):
             calls_run_once=True,
             skips_locked=self.skips_locked,
         )
-
-    @property
-    def hooks(self) -> dict[str, dict[str, bool]]:
-        # The harness may declare further operations, which the engine does not call.
-        return {name: dict(OPERATIONS[name].hooks) for name in ("claim", "finish", "redrive")}
-
-    @property
-    def invariants(self) -> dict[str, Invariant]:
-        return {
-            "a token is issued only once": _token_is_issued_once,
-            "a done job never changes": _done_job_is_final,
-            "a claim never changes a job with a valid lease": _live_lease_is_kept,
-            "every redrive adds an audit row": _redrive_is_audited,
-        }
-
-    # Operations
-
-    def enqueue(self, state: State, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> Step:
-        return as_step(*reference.enqueue(state, job_id, qty, now_ms, ttl_ms, max_attempts))
-
-    def claim(self, state: State, owner: str, now_ms: int, lease_ms: int) -> Step:
-        return reference.claim(state, owner, now_ms, lease_ms)
-
-    def finish(self, state: State, lease: Lease, outcome: str, now_ms: int, delay_ms: int) -> Step:
-        return reference.finish(state, lease, outcome, now_ms, delay_ms)
-
-    def redrive(self, state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> Step:
-        return as_step(*reference.redrive(state, job_id, now_ms, ttl_ms, note))
-
-    def run_once(
-        self, state: State, owner: str, claim_ms: int, response: object, finish_ms: int, jitter: float, lease_ms: int
-    ) -> Step:
-        return as_step(*reference.run_once(state, owner, claim_ms, response, finish_ms, jitter, lease_ms))
 
     # Concurrency: see ``Model.between`` and ``Model.beside``
 
@@ -145,22 +119,21 @@ class Queue(Model):
             if lease is not None
         ]
 
-    def _send_and_finish(
-        self, state: State, lease: Lease, claim_ms: int, response: object, finish_ms: int, jitter: float
-    ) -> Step:
-        return as_step(*reference.send_and_finish(state, lease, claim_ms, response, finish_ms, jitter))
+    def _steps(self, state: State, call: Call) -> Sequence[Step]:
+        if call.function == "_send_and_finish":
+            return [as_step(*reference.send_and_finish(state, *call.arguments))]
+        return super()._steps(state, call)
 
     def beside(self, state: State, call: Call) -> Iterator[Step]:
         """Yield the outcomes of a claim that sees only some of the jobs, because other clients locked the rest."""
         if not self.skips_locked or call.function not in ("claim", "run_once"):
             return
-        operation = getattr(self, call.function)
         for count in range(len(state.jobs)):
             for visible in combinations(state.jobs, count):
-                after, result = operation(state._replace(jobs=visible), *call.arguments)
-                changed = {job.seq: job for job in after.jobs}
-                jobs = tuple(changed.get(job.seq, job) for job in state.jobs)
-                yield State(jobs, state.redrives), result
+                ((after, result),) = self._steps(state._replace(jobs=visible), call)
+                changed = {job.id: job for job in after.jobs}
+                jobs = tuple(changed.get(job.id, job)._replace(seq=job.seq) for job in state.jobs)
+                yield after._replace(jobs=jobs), result
 
     # Exploration
 
@@ -181,30 +154,58 @@ class Queue(Model):
         new_names: dict[str | None, str] = dict(zip(holders, self.owners, strict=False))
         jobs = [_shifted(job, shift_ms, new_names.get(job.owner)) for job in state.jobs]
         audits = [audit._replace(at_ms=audit.at_ms + shift_ms) for audit in state.redrives]
-        return State(tuple(jobs), tuple(audits))
+        return state._replace(jobs=tuple(jobs), redrives=tuple(audits))
 
     def actions(self, state: State) -> Iterator[Call]:
         """Yield each operation just before, at and just after each time at which its result changes."""
         times = _boundary_times(state)
-        yield from self._enqueues(state, times)
-        yield from _calls("claim", self._distinct_owners(state), times, self.lease_durations)
-        if self.calls_run_once:
-            for claim_ms in times:
-                yield from _runs(self.owners[0], claim_ms, self.lease_durations)
-        for job in state.jobs:
-            yield from _finishes(job, times, self.owners)
-            if job.status != "dead":  # a redrive must then be refused, whatever its arguments, so one call is enough
-                yield _shared_call("redrive", (job.id, times[0], self.ttls[0], NOTE))
-            elif len(state.redrives) < self.max_redrives:
-                yield from _calls("redrive", (job.id,), times, self.ttls, (NOTE,))
+        usual: Choices = {
+            "now_ms": times,
+            "owner": self._distinct_owners(state),
+            "event.qty": (QTY,),
+            "ttl_ms": self.ttls,
+            "max_attempts": self.attempt_limits,
+            "lease_ms": self.lease_durations,
+            "delay_ms": (NO_DELAY_MS,),
+            "note": (NOTE,),
+        }
+        history = arg.History(state, times[0])
+        for operation in self.table:
+            if operation.is_transaction:
+                declared = {each.name: _values(each, usual, history) for each in operation.arguments}
+                for special in self._special_choices(operation, state, times):
+                    yield from _calls(operation.name, *[special.get(name, declared[name]) for name in declared])
+            elif self.calls_run_once:
+                for claim_ms in times:
+                    yield from _runs(self.owners[0], claim_ms, self.lease_durations)
 
-    def _enqueues(self, state: State, times: tuple[int, ...]) -> Iterator[Call]:
+    def _special_choices(self, operation: Operation, state: State, times: tuple[int, ...]) -> Iterator[Choices]:
+        """Yield the values that replace the usual ones, for each group of calls. They depend on how a job is named."""
+        if arg.NEW_ID in operation.arguments:
+            yield from self._choices_to_enqueue(state, times)
+        elif arg.TICKET in operation.arguments:
+            for job in state.jobs:
+                yield from _choices_with_tickets(job, self.owners, has_delay=arg.DELAY in operation.arguments)
+        elif arg.DEAD_ID in operation.arguments:
+            for job in state.jobs:
+                if job.status != "dead":  # a redrive is then refused, whatever its arguments, so one call is enough
+                    yield {"job_id": (job.id,), "now_ms": times[:1], "ttl_ms": self.ttls[:1]}
+                elif len(state.redrives) < self.max_redrives:
+                    yield {"job_id": (job.id,)}
+        else:
+            yield {}
+
+    def _choices_to_enqueue(self, state: State, times: tuple[int, ...]) -> Iterator[Choices]:
         known_ids = tuple(job.id for job in state.jobs)
         if len(known_ids) < self.max_jobs:
-            new_id = next(job_id for job_id in JOB_IDS if job_id not in known_ids)
-            yield from _calls("enqueue", (new_id,), (QTY,), times, self.ttls, self.attempt_limits)
-        quantities = (QTY, QTY + 1)  # a duplicate and a conflict; neither depends on the time, so one time is enough
-        yield from _calls("enqueue", known_ids, quantities, times[-1:], (UNUSUAL_TTL_MS,), (UNUSUAL_MAX_ATTEMPTS,))
+            yield {"event.id": (next(job_id for job_id in JOB_IDS if job_id not in known_ids),)}
+        yield {
+            "event.id": known_ids,
+            "event.qty": (QTY, QTY + 1),  # a duplicate and a conflict
+            "now_ms": times[-1:],  # neither depends on the time
+            "ttl_ms": (UNUSUAL_TTL_MS,),
+            "max_attempts": (UNUSUAL_MAX_ATTEMPTS,),
+        }
 
     def _distinct_owners(self, state: State) -> tuple[str, ...]:
         """Return the owners that hold a job, and one idle owner, since all idle owners are interchangeable."""
@@ -231,12 +232,19 @@ def _boundary_times(state: State) -> tuple[int, ...]:
     """Return the times around each point at which an unfinished job becomes due or runs out of time."""
     boundaries = set()
     for job in state.jobs:
-        if job.status in ("pending", "leased"):
+        if job.status in reference.UNFINISHED:
             boundaries.add(job.deadline)
             boundaries.add(job.lease_until or job.available_at)
     if not boundaries:
         boundaries.add(max((job.available_at for job in state.jobs), default=START_MS))
     return tuple(sorted({boundary + offset for boundary in boundaries for offset in AROUND}))
+
+
+def _values(argument: arg.Argument, usual: Choices, history: arg.History) -> tuple[object, ...]:
+    """Return the values that the bounds give for a parameter, or else those of the harness's model check."""
+    if isinstance(argument.allowed, tuple):
+        return argument.allowed
+    return usual.get(argument.name) or tuple(argument.few_options(history))
 
 
 @_memoize
@@ -258,21 +266,21 @@ def _runs(owner: str, claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...
 
 
 @_memoize
-def _finishes(job: Job, times: tuple[int, ...], owners: tuple[str, ...]) -> tuple[Call, ...]:
-    """Return the calls of ``finish`` for one job, with valid, stale and forged leases."""
-    if job.lease_until is None or job.owner is None:  # the job is not leased, so every lease is stale
+def _choices_with_tickets(job: Job, owners: tuple[str, ...], *, has_delay: bool) -> list[Choices]:
+    """Return the choices for an operation that takes a ticket of this job: a valid one, a stale one, or a forgery."""
+    lease = reference.ticket_of(job)
+    if lease is None:  # the job is not leased, so every lease is stale
         # A token or an attempt of zero would make the lease malformed.
         stale = Lease(job.id, job.qty, owners[0], max(job.token, 1), max(job.attempts, 1), job.deadline)
-        return (Call("finish", (stale, "ok", job.deadline - 1, NO_DELAY_MS)),)
+        return [{"ticket": (stale,), "outcome": ("ok",), "now_ms": (job.deadline - 1,)}]
 
-    lease = Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
-    last_valid_ms = job.lease_until - 1
-    delays_around_deadline = [job.deadline - last_valid_ms + offset for offset in AROUND]
-    return (
-        *_calls("finish", (lease,), OUTCOMES, times, (NO_DELAY_MS,)),
-        *(Call("finish", (lease, "retry", last_valid_ms, delay_ms)) for delay_ms in delays_around_deadline),
-        *(Call("finish", (forged, "ok", last_valid_ms, NO_DELAY_MS)) for forged in _forgeries(lease, owners)),
-    )
+    last_valid_ms = lease.lease_until - 1
+    choices: list[Choices] = [{"ticket": (lease,)}]
+    if has_delay:
+        delays = tuple(job.deadline - last_valid_ms + offset for offset in AROUND)
+        choices.append({"ticket": (lease,), "outcome": ("retry",), "now_ms": (last_valid_ms,), "delay_ms": delays})
+    choices.append({"ticket": tuple(_forgeries(lease, owners)), "outcome": ("ok",), "now_ms": (last_valid_ms,)})
+    return choices
 
 
 def _forgeries(lease: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
@@ -284,33 +292,6 @@ def _forgeries(lease: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
             value = getattr(lease, name) + offset
             if value != 0:  # zero would make the lease malformed, not stale
                 yield lease._replace(**{name: value})
-
-
-# The reference model's invariants, in the form that the engine calls
-# Most transitions return the same state object, so ``after is before`` is a shortcut that saves comparing the rows.
-
-
-def _token_is_issued_once(before: State, _call: Call, after: State, result: object) -> bool:
-    if isinstance(result, Lease):
-        return reference.token_is_new(before, result)
-    return after is before or reference.tokens_never_decrease(before, after)
-
-
-def _done_job_is_final(before: State, _call: Call, after: State, _result: object) -> bool:
-    return after is before or reference.done_jobs_never_change(before, after)
-
-
-def _live_lease_is_kept(before: State, call: Call, after: State, _result: object) -> bool:
-    if after is before or call.function != "claim":
-        return True
-    _owner, now_ms, _lease_ms = call.arguments
-    return reference.live_leases_are_kept(before, after, now_ms)
-
-
-def _redrive_is_audited(before: State, call: Call, after: State, result: object) -> bool:
-    if after is before:
-        return not (call.function == "redrive" and result is True)
-    return reference.redrives_are_audited(before, after)
 
 
 QUEUE = Queue(

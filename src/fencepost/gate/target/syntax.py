@@ -12,13 +12,25 @@ from fencepost.base import declarations
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 
+def append_source(module: ModuleType, source: str) -> None:
+    """Run generated code in a module that was just imported, as if the code stood at the end of its file."""
+    original = _source_of(module)
+    padding = "\n" * original.count(b"\n")  # so that the code has the line numbers of the syntax tree
+    exec(compile(padding + source, str(module.__file__), "exec"), vars(module))  # noqa: S102 - Fencepost's own code
+    vars(module)["__fencepost_source__"] = original + source.encode()
+
+
+def _source_of(module: ModuleType) -> bytes:
+    return vars(module).get("__fencepost_source__") or Path(module.__file__ or "").read_bytes()
+
+
 @functools.cache
 def syntax_tree(module: ModuleType) -> ast.Module:
     """Parse the file of this imported module. The tree is cached and shared, so copy it before changing it.
 
     Fencepost's own declarations are left out, since they do not change what a function does.
     """
-    tree = ast.parse(Path(module.__file__ or "").read_bytes())
+    tree = ast.parse(_source_of(module))
     for node in ast.walk(tree):
         if isinstance(node, Definition):
             node.decorator_list = [each for each in node.decorator_list if not _is_declaration(module, each)]

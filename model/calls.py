@@ -1,0 +1,187 @@
+"""A call of an operation, and what the model predicts for it."""
+
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
+from typing import Any, NamedTuple, Self
+
+from . import worker
+from .arguments import History
+from .operations import OPERATIONS, Choose, Operation
+from .tables import State
+from .worker import Job, Lease
+
+
+class RealCall:
+    """A call of a function of the program under test, with the arguments that follow the connection."""
+
+    def __init__(self, function: str, *arguments: object, **keywords: object) -> None:
+        self.function = function
+        self.arguments = arguments
+        self.keywords = keywords
+
+    def __str__(self) -> str:
+        return f"{self.function}({self._arguments_after('con')})"
+
+    def __repr__(self) -> str:
+        return f"RealCall({self._arguments_after(literal(self.function))})"
+
+    def _arguments_after(self, first: str) -> str:
+        keywords = [f"{name}={literal(value)}" for name, value in self.keywords.items()]
+        return ", ".join([first, *map(literal, self.arguments), *keywords])
+
+
+class Call:
+    """An operation of a model, with its arguments. Those that have a default in the model may be left out.
+
+    If ``killed_at`` names a hook, the call gets SIGKILL there. ``made_at`` is the time of a call that has no argument
+    for the time. By default, no time has passed since the previous call.
+    """
+
+    def __init__(
+        self, operation: str, *arguments: Any, killed_at: str | None = None, made_at: int | None = None
+    ) -> None:
+        self.operation = operation
+        self.arguments = arguments
+        self.killed_at = killed_at
+        self.made_at = made_at
+
+    @classmethod
+    def pick(cls, operation: Operation, history: History, choose: Choose) -> Self:
+        """Return a call that is worth trying after this history."""
+        return cls(operation.name, *operation.pick_arguments(history, choose))
+
+    @classmethod
+    def of(cls, operation: str, /, *, killed_at: str | None = None, made_at: int | None = None, **named: Any) -> Self:
+        """Return the call that has these arguments. This is the inverse of ``by_name``."""
+        values = []
+        for argument in OPERATIONS[operation].arguments:
+            name, _, key = argument.name.partition(".")
+            if name not in named:
+                break
+            value = named[name][key] if key else named[name]
+            values.append(Lease(**value) if argument.is_ticket else value)
+        return cls(operation, *values, killed_at=killed_at, made_at=made_at)
+
+    def __repr__(self) -> str:
+        text = self.operation if self is REOPEN else str(self.real())
+        return f"{text}, to be killed at {self.killed_at}" if self.killed_at else text
+
+    def with_kill(self, hook: str | None) -> "Call":
+        return Call(self.operation, *self.arguments, killed_at=hook, made_at=self.made_at)
+
+    def hooks(self, state: State) -> Mapping[str, bool]:
+        """Return the hooks that the call reaches in this state, and whether its change is committed by each."""
+        operation = OPERATIONS[self.operation]
+        return operation.hooks_reached(state, *operation.apply(state, self.arguments))
+
+    def as_it_happens(self, state: State) -> "Call":
+        """Return the call without its kill if it does not reach that hook in this state, as when it is refused."""
+        return self.with_kill(None) if self.killed_at and not self.hooks(state) else self
+
+    @property
+    def times(self) -> list[int]:
+        """What the clock reads during the call, as far as that is known."""
+        if self.made_at is not None:
+            return [self.made_at]
+        return [] if self is REOPEN else OPERATIONS[self.operation].times_in(self.arguments)
+
+    @property
+    def ticket(self) -> Lease | None:
+        for value in self.arguments:
+            if isinstance(value, Lease):
+                return value
+        return None
+
+    def by_name(self) -> dict[str, Any]:
+        """Return the arguments as the program takes them, by the names of its parameters."""
+        values: dict[str, Any] = {}
+        for argument, value in zip(OPERATIONS[self.operation].arguments, self.arguments, strict=False):
+            name, _, key = argument.name.partition(".")
+            if key:
+                values.setdefault(name, {})[key] = value
+            else:
+                values[name] = as_real(value)
+        return values
+
+    def real(self) -> RealCall:
+        """Return the same call as the program takes it. Numbers get their names, so that a report is easy to read."""
+        keywords = self.by_name()
+        unnamed = takewhile(lambda name: not isinstance(keywords[name], int), list(keywords))
+        arguments = [keywords.pop(name) for name in unnamed]
+        return RealCall(self.operation, *arguments, **keywords)
+
+
+REOPEN = Call("reopen")
+"""Closes the connection and opens a new one. In the model, nothing happens."""
+
+
+class JobChanges(NamedTuple):
+    """What a call has done to the table of jobs."""
+
+    written: Sequence[Job] = ()
+    """The rows that are new or have changed."""
+    updated: Sequence[tuple[Job, Job]] = ()
+    """The old and the new row of each job that has changed."""
+    removed: Sequence[Job] = ()
+
+    @classmethod
+    def between(cls, before: worker.State, after: worker.State) -> Self:
+        unmatched = {job.id: job for job in before.jobs}
+        written = []
+        updated = []
+        for new in after.jobs:
+            old = unmatched.pop(new.id, None)
+            if old is None:
+                written.append(new)
+            elif old[1:] != new[1:]:  # seq alone changes if an earlier job is removed
+                written.append(new)
+                updated.append((old, new))
+        return cls(written, updated, list(unmatched.values()))
+
+
+NO_CHANGES = JobChanges()
+
+
+class Transition:
+    """A call after a history, with the state and the result that the model predicts."""
+
+    def __init__(self, history: History, call: Call) -> None:
+        self.history = history
+        self.call = call
+        self.before = history.state
+        self.after, self.result = predict(self.before, call)
+        self.changes_state = self.after != self.before
+        self.jobs = NO_CHANGES
+        if self.changes_state and isinstance(self.after, worker.State):
+            self.jobs = JobChanges.between(self.before, self.after)
+
+    @property
+    def now_ms(self) -> int:
+        """The time at which the call begins."""
+        times = self.call.times
+        return times[0] if times else self.history.now_ms
+
+    def next_history(self) -> History:
+        return self.history.at(*self.call.times).followed_by(self.after)
+
+
+def predict(state: State, call: Call) -> tuple[State, object]:
+    """Return the state after the call, and the result that the program must give. A killed call has no result."""
+    if call is REOPEN:
+        return state, None
+    after, result = OPERATIONS[call.operation].apply(state, call.arguments)
+    if call.killed_at and (hooks := call.hooks(state)):
+        return (after if hooks[call.killed_at] else state), None
+    return after, as_real(result)
+
+
+def as_real(value: object) -> object:
+    """Return a value of the model as the program has it, with a dict for each ticket."""
+    if isinstance(value, list):
+        return list(map(as_real, value))
+    return value._asdict() if isinstance(value, Lease) else value
+
+
+def literal(value: object) -> str:
+    """Return a value as source code, with double quotes. No string that the harness generates contains a quote."""
+    return repr(value).replace("'", '"')

@@ -1,0 +1,43 @@
+"""``python -m model.diagram`` prints the state machine of a job and the queue's guarantees, for the manual.
+
+The diagram is not drawn by hand: it has an arrow for each change of a job's status that the model check finds.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from .calls import Transition
+from .checker import Scope, one_job
+from .guarantees import QUEUE_GUARANTEES
+from .operations import OPERATIONS
+
+NO_ROW = "[*]"  # Mermaid's symbol for the start and the end
+
+
+def markdown(scope: Scope) -> str:
+    guarantees = [f"- {sentence[0].upper()}{sentence[1:]}." for sentence in QUEUE_GUARANTEES]
+    return "\n".join(["```mermaid", "stateDiagram-v2", *_arrows(scope), "```", "", *guarantees])
+
+
+def _arrows(scope: Scope) -> Iterator[str]:
+    """Yield an arrow for each operation between two statuses, with the reasons that the operation writes."""
+    reasons = defaultdict(set)
+    for *_, step in scope.search().paths(scope.max_calls):
+        if OPERATIONS[step.call.operation].is_transaction:
+            for old_status, new_status, reason in _moves(step):
+                reasons[old_status, new_status, step.call.operation].add(reason)
+    for (old_status, new_status, operation), found in reasons.items():
+        listed = ", ".join(sorted(filter(None, found)))
+        yield f"    {old_status} --> {new_status}: {operation}" + (f" ({listed})" if listed else "")
+
+
+def _moves(step: Transition) -> Iterator[tuple[str, str, str | None]]:
+    old_statuses = {old.id: old.status for old, _ in step.jobs.updated}
+    for job in step.jobs.written:
+        yield old_statuses.get(job.id, NO_ROW), job.status, job.reason
+    for job in step.jobs.removed:
+        yield job.status, NO_ROW, None
+
+
+if __name__ == "__main__":
+    print(markdown(one_job()))

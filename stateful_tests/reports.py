@@ -1,0 +1,59 @@
+"""Writes the report on a failed test: a sentence, the calls, and what was expected."""
+
+import shlex
+from itertools import takewhile
+from pathlib import Path
+
+import pytest
+
+from chaos.runner import short_path
+from stateful_tests.comparison import Mismatch, describe
+from stateful_tests.journal import JOURNAL
+from stateful_tests.machine import Unchecked
+from stateful_tests.regression_writer import write_regression_test
+from stateful_tests.transcript import Transcript
+from stateful_tests.violations import Violation
+from stateful_tests.watchdog import WATCHDOG, Hang
+
+REGRESSIONS = Path(__file__).with_name("regressions")
+
+
+def report_on(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException], results: Path) -> str | None:
+    """Return the report, or None if the test has not called a program, so that a traceback says more."""
+    error = raised.value
+    if isinstance(error, Hang) and isinstance(error.__cause__, Mismatch):
+        error = error.__cause__
+    match error:
+        case Mismatch():
+            return f"{error}\n\n{_how_to_keep(error.transcript, results)}"
+        case Violation():
+            return f"{error}\n\n{_how_to_keep(error, results)}"
+        case Unchecked():
+            return str(error)
+    return _report_on_property(item, raised) if JOURNAL.lines() else None
+
+
+def _how_to_keep(failure: Transcript | Violation, directory: Path) -> str:
+    try:
+        file = write_regression_test(failure, directory)
+    except OSError as error:
+        return f"cannot write a regression test: {error}"
+    if (REGRESSIONS / file.name).exists():
+        return f"already kept as a regression test: {short_path(REGRESSIONS / file.name)}"
+    return f"keep as a regression test: {shlex.join(['cp', short_path(file), f'{short_path(REGRESSIONS)}/'])}"
+
+
+def _report_on_property(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException]) -> str:
+    """The name of a property is a sentence, which says what was expected."""
+    expectation = item.originalname.removeprefix("test_").replace("_", " ")
+    problem, *details = (WATCHDOG.problem or describe(raised.value)).splitlines()
+    if problem.startswith(("assert ", "DID NOT RAISE")):  # pytest's words, where the test has none of its own
+        details = [problem.removeprefix("assert ")]
+        problem = f"it is not true that {expectation}"
+    else:
+        own_details = takewhile(lambda line: not line.lstrip().startswith("assert "), details)
+        details = [*own_details, f"expected: {expectation}"]
+    in_test = [entry for entry in raised.traceback if entry.path == item.path]
+    where = [f"checked at {short_path(item.path)}:{entry.lineno + 1}" for entry in in_test[-1:]]
+    calls = [f"    {line}" for line in JOURNAL.lines()]
+    return "\n".join([problem, "", *calls, "", *(f"  {line.strip()}" for line in [*details, *where]), ""])

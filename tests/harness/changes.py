@@ -1,0 +1,153 @@
+"""Changes that the owner of the lease queue might make. Each edits the copy of the project in the current directory."""
+
+from tests.harness.project import append, edit
+
+
+def add_operation(name: str, arguments: str, code: str, model: str) -> None:
+    hooks = f'{{"after-{name}": ROLLED_BACK, "after-commit": COMMITTED}}' if "fault" in code else "{}"
+    append("worker.py", code)
+    append("model/worker.py", model)
+    declaration = f"Operation(worker.{name}, [{arguments}], hooks={hooks})"
+    edit("model/operations.py", "\n)\n\nRECEIVER", f"\n    {declaration},\n)\n\nRECEIVER")
+
+
+def add_release() -> None:
+    """A worker that shuts down hands its job back."""
+    code = """
+def release(con, ticket, now_ms, fault=None):
+    held = {**_ticket(ticket), "now_ms": _exact_int("now_ms", now_ms)}
+
+    def hand_back():
+        if not _row(con, _HELD, held):
+            return False
+        con.execute("UPDATE jobs SET status = 'pending', owner = NULL, lease_until = NULL WHERE id = :id", held)
+        _reach(fault, "after-release")
+        return True
+
+    return _write(con, hand_back, fault)
+"""
+    model = """
+def release(state, ticket, now_ms):
+    for job in state.jobs:
+        if ticket_of(job) == ticket and now_ms < min(job.lease_until, job.deadline):
+            return _update(state, job._replace(status="pending", owner=None, lease_until=None)), True
+    return state, False
+"""
+    add_operation("release", "arg.TICKET, arg.NOW", code, model)
+
+
+def add_query() -> None:
+    code = """
+def backlog(con, now_ms):
+    sql = "SELECT id FROM jobs WHERE status = 'pending' AND available_at <= ? ORDER BY seq"
+    return [job_id for (job_id,) in con.execute(sql, [_exact_int("now_ms", now_ms)]).fetchall()]
+"""
+    model = """
+def backlog(state, now_ms):
+    return state, [job.id for job in state.jobs if job.status == "pending" and job.available_at <= now_ms]
+"""
+    add_operation("backlog", "arg.NOW", code, model)
+
+
+def add_cancel() -> None:
+    """An operator gives a job up, even while a worker holds it."""
+    code = """
+def cancel(con, job_id, fault=None):
+    job_id = _identifier("job_id", job_id)
+
+    def give_up():
+        sql = "UPDATE jobs SET status = 'dead', reason = 'canceled', owner = NULL, lease_until = NULL"
+        if not con.execute(f"{sql} WHERE id = ? AND {_OPEN}", [job_id]).rowcount:
+            raise ValueError(f"{job_id} is not an unfinished job")
+        _reach(fault, "after-cancel")
+        return True
+
+    return _write(con, give_up, fault)
+"""
+    model = """
+def cancel(state, job_id):
+    for job in state.jobs:
+        if job.id == job_id and job.status in UNFINISHED:
+            return _update(state, job._replace(status="dead", reason="canceled", owner=None, lease_until=None)), True
+    return state, Error.VALUE_ERROR
+"""
+    add_operation("cancel", "arg.JOB_ID", code, model)
+
+
+def add_purge() -> None:
+    """Delete the jobs that are done. This forgets their tokens, which is a bug."""
+    code = """
+def purge(con, fault=None):
+    def delete():
+        count = con.execute("DELETE FROM jobs WHERE status = 'done'").rowcount
+        if count:
+            _reach(fault, "after-purge")
+        return count
+
+    return _write(con, delete, fault)
+"""
+    model = """
+def purge(state):
+    kept = tuple(job for job in state.jobs if job.status != "done")
+    return state._replace(jobs=kept), len(state.jobs) - len(kept)
+"""
+    add_operation("purge", "", code, model)
+
+
+def remember_purged_tokens() -> None:
+    """Fix ``purge`` with a further table, from which a job that is enqueued again takes its token."""
+    table = '"CREATE TABLE purged (seq INTEGER PRIMARY KEY, id TEXT NOT NULL, token INTEGER NOT NULL)"'
+    edit("docs/contracts/worker.md", ")\n\nPROCESS =", f"    {table},\n)\n\nPROCESS =")
+
+    edit("worker.py", "_TABLES: Final = {", f'_TABLES: Final = {{"purged": {table},')
+    last_token = "SELECT coalesce(max(token), 0) FROM purged WHERE id = :id"  # noqa: S105 - no secret
+    edit("worker.py", ":max_attempts, 0,", f":max_attempts, ({last_token}),")
+    copy = "INSERT INTO purged (id, token) SELECT id, token FROM jobs WHERE status = 'done' ORDER BY seq"
+    edit("worker.py", "def delete():", f'def delete():\n        con.execute("{copy}")')
+
+    model = "model/worker.py"
+    edit(model, "class State(", "class Purged(NamedTuple):\n    seq: int\n    id: str\n    token: int\n\nclass State(")
+    edit(model, "[Audit, ...] = ()", "[Audit, ...] = ()\n    purged: tuple[Purged, ...] = ()")
+    edit(model, "token=0,", "token=max([row.token for row in state.purged if row.id == job_id], default=0),")
+    rows = "tuple(Purged(0, job.id, job.token) for job in state.jobs if job not in kept)"
+    edit(model, "jobs=kept", f"jobs=kept, purged=state.purged + {rows}")
+
+
+PRIORITY = "priority INTEGER NOT NULL DEFAULT 0"
+
+
+def add_priority() -> None:
+    """Among the jobs that are due, a claim takes the one with the highest priority. Existing files are forgotten."""
+    for file in ("worker.py", "docs/contracts/worker.md"):
+        edit(file, "reason TEXT)", f"reason TEXT, {PRIORITY})")
+
+    edit("worker.py", "max_attempts: int = 3)", "max_attempts: int = 3, priority: int = 0)")
+    edit("worker.py", "_BOUNDS: Final = {", '_BOUNDS: Final = {"priority": (0, 9),')
+    edit("worker.py", "    job = {", '    job = {"priority": _exact_int("priority", priority),')
+    edit("worker.py", "INSERT INTO jobs (", "INSERT INTO jobs (priority, ")
+    edit("worker.py", "VALUES (:id, :qty", "VALUES (:priority, :id, :qty")
+    edit("worker.py", "ORDER BY seq LIMIT 1", "ORDER BY priority DESC, seq LIMIT 1")
+
+    model = "model/worker.py"
+    edit(model, "reason: str | None = None", "reason: str | None = None\n    priority: int = 0")
+    edit(model, "ttl_ms: int, max_attempts: int", "ttl_ms: int, max_attempts: int, priority: int = 0")
+    edit(model, "qty=qty,", "qty=qty, priority=priority,")
+    edit(model, "state.jobs:\n        is_due", "sorted(state.jobs, key=lambda job: -job.priority):\n        is_due")
+    append("model/arguments.py", 'PRIORITY = Argument("priority", range(10), one_of(0, 1))')
+    edit("model/operations.py", "arg.MAX_ATTEMPTS", "arg.MAX_ATTEMPTS, arg.PRIORITY")
+
+
+def migrate_to_priority() -> None:
+    code = f"""
+def _migrate(con):
+    def is_old():
+        return "priority" not in [column[1] for column in con.execute("PRAGMA table_info(jobs)").fetchall()]
+
+    if is_old():
+        con.execute("BEGIN IMMEDIATE")
+        if is_old():
+            con.execute("ALTER TABLE jobs ADD COLUMN {PRIORITY}")
+        con.execute("COMMIT")
+"""
+    append("worker.py", code)
+    edit("worker.py", "        _initialize(con)\n", "        _initialize(con)\n        _migrate(con)\n")

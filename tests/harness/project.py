@@ -1,0 +1,65 @@
+"""A copy of the project in the current directory, which a test can edit and run."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+Process = subprocess.CompletedProcess[str]
+
+
+def work_in_a_copy(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(directory)
+    _copy_directories(".ci", "chaos", "model", "stateful_tests")
+    for name in ("worker.py", "worker_postgres.py", "client.py", "conftest.py", "pyproject.toml"):
+        shutil.copy(ROOT / name, directory)
+    for file in directory.glob("stateful_tests/regressions/test_*.py"):
+        file.unlink()
+    for name in [name for name in os.environ if name.startswith(("PYTEST_", "GITHUB_"))]:
+        monkeypatch.delenv(name)
+
+
+def copy_the_engine(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make the engine use the model and the contracts of the copy, which it reaches through symbolic links."""
+    _copy_directories("src", "docs/contracts")
+    monkeypatch.setenv("PYTHONPATH", str(Path("src").resolve()))
+
+
+def _copy_directories(*names: str) -> None:
+    for name in names:
+        shutil.copytree(ROOT / name, name, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
+
+
+def edit(name: str, old: str, new: str) -> None:
+    source = Path(name).read_text()
+    assert source.count(old) == 1
+    Path(name).write_text(source.replace(old, new))
+
+
+def append(name: str, text: str) -> None:
+    Path(name).write_text(f"{Path(name).read_text()}\n\n{text}")
+
+
+def run(*command: str) -> Process:
+    process = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)  # noqa: S603
+    print(process.stdout)  # pytest shows it if the test fails
+    return process
+
+
+def paste(output: str, label: str) -> Process:
+    """Run the one command that the output has after this label."""
+    (command,) = re.findall(rf"^{label}: (.*)$", output, re.MULTILINE)
+    return run("sh", "-c", command)
+
+
+def gate(*arguments: str) -> Process:
+    return run(sys.executable, ".ci/gate.py", *arguments)
+
+
+def harness(*arguments: str) -> Process:
+    return run(sys.executable, "-m", "stateful_tests", "--seed", "1", *arguments)

@@ -1,0 +1,102 @@
+"""The whole gate, in a copy of the project whose queue has been changed: from each red run to the green one."""
+
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.harness import changes
+from tests.harness.project import copy_the_engine, edit, gate, paste, run, work_in_a_copy
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
+
+BY_OWNER = '"SELECT 1 FROM jobs WHERE id = :id AND owner = :owner AND :now_ms < min(lease_until, deadline)"'
+CODE_TRUSTS_THE_OWNER = ("if not _row(con, _HELD,", f"if not _row(con, {BY_OWNER},")
+MODEL_TRUSTS_THE_OWNER = ("ticket_of(job) == ticket", "(job.id, job.owner) == (ticket.id, ticket.owner)")
+
+
+@pytest.fixture(autouse=True)
+def _work_in_a_copy(tmp_path, monkeypatch):
+    work_in_a_copy(tmp_path, monkeypatch)
+    copy_the_engine(monkeypatch)
+
+
+def whole_gate():
+    return gate("--seed", "1", "--strict", "--effort", "0.1", "--worker", "worker.py")
+
+
+def some_tests(*arguments):
+    return run(sys.executable, "-m", "pytest", "-n0", "-x", "-q", *arguments)
+
+
+def functions_called(output):
+    return re.findall(r"^    (\w+)\(con", output, re.MULTILINE)
+
+
+def test_a_mistake_in_both_the_code_and_its_model_is_shown_kept_as_a_test_and_fixed():
+    changes.add_release()
+    edit("worker.py", *CODE_TRUSTS_THE_OWNER)
+    edit("model/worker.py", *MODEL_TRUSTS_THE_OWNER)
+    red = whole_gate()
+    assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
+    assert "error: release() breaks the guarantee that only the newest ticket of a job has any effect" in red.stdout
+    assert functions_called(red.stdout) == ["enqueue", "claim", "claim", "release"]
+    assert "worker.py does the same" in red.stdout
+    assert not re.search(r"^(state machines|engine)", red.stdout, re.MULTILINE)
+
+    paste(red.stdout, "keep as a regression test")
+    assert run(sys.executable, "-m", "ruff", "check", "stateful_tests/regressions").returncode == 0
+    assert "already kept as a regression test" in some_tests("stateful_tests/regressions").stdout
+    edit("model/worker.py", *reversed(MODEL_TRUSTS_THE_OWNER))
+    assert "release() is True, expected False" in some_tests("stateful_tests/regressions").stdout
+    edit("worker.py", *reversed(CODE_TRUSTS_THE_OWNER))
+    assert some_tests("stateful_tests/regressions").returncode == 0
+    assert paste(red.stdout, "reproduce").returncode == 0
+
+
+def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_the_engine():
+    changes.add_release()
+    changes.add_query()
+    changes.add_cancel()
+    assert whole_gate().returncode == 0
+    checks = [f"worker.py::{check}" for check in ("kill[release]", "interleave[backlog]", "syscalls[cancel]")]
+    output = gate(*checks, "--seed", "1", "--effort", "0.1").stdout
+    assert sorted(re.findall(r"^  (\w+) +passed", output, re.MULTILINE)) == ["interleave", "kill", "syscalls"]
+
+
+@pytest.mark.parametrize("seed", ["1", "3"], ids=["among the random calls", "missed by the random calls"])
+def test_the_engine_finds_that_a_power_loss_undoes_a_new_operation(seed):
+    changes.add_release()
+    edit("worker.py", "    if directory:\n", '    if directory and body.__name__ != "hand_back":\n')
+    red = gate("worker.py", "--strict", "-k", "power_cut", "--seed", seed)
+    assert red.returncode == 1
+    assert re.search(r"power loss.*release\(", red.stdout)
+
+
+def test_the_engine_finds_a_race_in_a_new_operation():
+    changes.add_release()
+    unlocked = "is_held = _row(con, _HELD, held)\n\n    def hand_back():\n        if not is_held:"
+    edit("worker.py", "def hand_back():\n        if not _row(con, _HELD, held):", unlocked)
+    assert gate("worker.py::interleave[release]", "--seed", "1").returncode == 1
+    assert "worker.release" in Path("fencepost-results/reproduce_worker_check_then_act.py").read_text()
+
+
+def test_a_purge_must_remember_the_tokens():
+    changes.add_purge()
+    red = whole_gate()
+    assert "error: claim() breaks the guarantee that no token is issued twice" in red.stdout
+    assert functions_called(red.stdout) == ["enqueue", "claim", "finish", "purge", "enqueue", "claim"]
+    changes.remember_purged_tokens()
+    assert whole_gate().returncode == 0
+
+
+def test_a_new_column_must_be_added_to_existing_files_and_is_then_checked():
+    changes.add_priority()
+    red = some_tests("stateful_tests/test_worker_files.py")
+    assert "jobs has 12 columns, but the model has 13" in red.stdout
+    assert "open_queue must add anything else that it needs" in red.stdout
+    changes.migrate_to_priority()
+    assert whole_gate().returncode == 0
+    edit("worker.py", "priority DESC", "priority")
+    assert "claim()['id'] is " in some_tests("stateful_tests/test_worker.py").stdout
