@@ -80,8 +80,14 @@ class Operation:
         return self.arguments[len(values)].options(history.at(*self.times_in(values)))
 
     def hooks_reached(self, before: State, after: State, result: object) -> Mapping[str, bool]:
-        """Return the hooks of a call. A call that changes nothing has none, nor has a claim that only quarantines."""
-        return {} if after == before or result is None else self.hooks
+        """Return the hooks of a call. A call that writes nothing has none, nor has a claim that only quarantines.
+
+        A call may also write the values that are there already, as when a heartbeat is repeated. Its model then returns
+        a new but equal state, and a true result.
+        """
+        if after is before or result is None:
+            return {}
+        return self.hooks if result or after != before else {}
 
 
 QUEUE = (

@@ -65,7 +65,7 @@ def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data
     called = [hook for hook, _, _ in seen]
     assert called == list(hooks), (
         f"{scenario.call.operation}() calls the hooks {called}, expected {list(hooks)}\n"
-        "model/operations.py declares the hooks; a call that changes no row, or returns None, has none"
+        "model/operations.py declares the hooks; a call has none if its model returns the same state, or None"
     )
     for hook, own_rows, committed_rows in seen:
         assert_same(own_rows, target.model.seen_at(hook, scenario.state, after), f"at {hook}, the call's own rows")
@@ -136,7 +136,8 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
 
         if after != scenario.state or result != LOCKED:
             assert_same(result, expected if after == scenario.state else LOCKED, f"{scenario.call.operation}()")
-        assert "after-commit" not in hooks, f"{scenario.call.operation}() calls after-commit, but has not committed"
+        if result == LOCKED or not scenario.call.hooks(scenario.state):
+            assert "after-commit" not in hooks, f"{scenario.call.operation}() calls after-commit, but has not committed"
         database.check_rows(scenario.state)
         database.check_call(scenario.call)
 
