@@ -108,6 +108,13 @@ def take(con, name, quantity):
 """
 
 
+def test_only_the_explored_part_of_a_limited_model_is_replayed(tmp_path):
+    correct = LOSES_WRITES_AFTER_A_READ.replace('"lost"', '"add"')
+    limit = "from fencepost.model.base import ExplorationLimits\nMODEL._exploration_limits = ExplorationLimits(depth=1)"
+    counts = check_source(tmp_path, correct + limit, Check("replay", "1-of-1")).stats.by_key()
+    assert (counts["steps"], counts["of"]) == (4, 4)
+
+
 def test_a_hidden_effect_of_a_read_is_found(tmp_path):
     failure = first_failure(write_check_file(tmp_path, LOSES_WRITES_AFTER_A_READ), "replay")
     assert difference(failure) == "afterwards, the state is 0; expected 1"

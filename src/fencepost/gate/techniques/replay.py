@@ -41,7 +41,7 @@ class Replay(Technique):
         number, part_count = map(int, context.part.split("-of-"))
         with context.session:
             for space in context.exploration.spaces:
-                indices = sorted(context.sample(range(number - 1, len(space.states), part_count)))
+                indices = sorted(context.sample(range(number - 1, space.expanded, part_count)))
                 self.replay_states(context, space, indices)
                 # The report adds up all parts, so only the first one counts the total.
                 context.stats[TOTAL] += space.transitions.total() if number == 1 else 0
