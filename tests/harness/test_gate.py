@@ -175,10 +175,13 @@ def test_an_operation_is_added_as_the_manual_says():
 @pytest.mark.slow
 def test_a_design_bug_is_reported_as_the_manual_shows():
     add_heartbeat(*HEARTBEAT_FILES)
-    by_owner = '"SELECT 0, deadline FROM jobs WHERE id = :id AND owner = :owner AND :now_ms < lease_until"'
+    by_owner = '"SELECT lease_until, deadline FROM jobs WHERE id = :id AND owner = :owner AND :now_ms < lease_until"'
     edit("worker.py", "_HELD, held)\n        if row is None or", f"{by_owner}, held)\n        if row is None or")
+    edit("worker.py", 'min(ticket["lease_until"] +', "min(row[0] +")
     is_owner = "(job.id, job.owner) == (ticket.id, ticket.owner) and now_ms < job."
     edit("model/worker.py", "ticket == ticket_of(job) and now_ms < ticket.", is_owner)
+    edit("model/worker.py", "min(ticket.lease_until +", "min(job.lease_until +")
+    edit("model/worker.py", "ticket_of(extended)", "ticket._replace(lease_until=extended.lease_until)")
     output = harness("--worker", "worker.py").stdout
     shown = re.search(r"```text\n(error: heartbeat.*?)```", (ROOT / "docs/lease-queue.md").read_text(), re.DOTALL)[1]
     assert [part for part in shown.split("...\n") if part not in output] == []
