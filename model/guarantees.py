@@ -74,7 +74,8 @@ def _live_leases_are_kept(step: Transition) -> Iterator[str]:
     """A call with a ticket or an owner is a worker's. ``cancel(job_id)`` passes, and ``fail(job_id, owner)`` fails."""
     for old, new in step.jobs.updated:
         if _is_held(old, step.now_ms) and not _has_ticket(step, old) and ticket_of(new) != ticket_of(old):
-            is_operator = step.call.ticket is None and "owner" not in step.call.by_name()
+            names_a_worker = "owner" in step.call.by_name() or old.owner in step.call.arguments
+            is_operator = step.call.ticket is None and not names_a_worker
             is_given_up = new.status not in (*UNFINISHED, "done")
             if not (is_operator and is_given_up):
                 yield f"has no ticket for {old.id!r}, which {old.owner!r} holds until {old.lease_until} ms"
@@ -123,8 +124,11 @@ def _attempts_are_counted(step: Transition) -> Iterator[str]:
         if not 0 <= job.attempts <= job.max_attempts:
             yield f"leaves {job.id!r} with {job.attempts} of {job.max_attempts} attempts"
     for old, new in step.jobs.updated:
-        is_new_lease = new.status == "leased" and new.token > old.token
-        least = old.attempts + int(is_new_lease) - int(_has_ticket(step, old))
+        least = old.attempts
+        if new.status == "leased" and new.token > old.token:  # a new lease
+            least += 1
+        if _has_ticket(step, old):
+            least -= 1
         if old.status != "dead" and new.attempts < least:
             yield f"leaves {new.id!r} with attempts={new.attempts}, expected at least {least}"
 
@@ -133,7 +137,8 @@ def _attempts_are_counted(step: Transition) -> Iterator[str]:
 def _done_means_delivered(step: Transition) -> Iterator[str]:
     """The call has the ticket or, like ``run_once``, takes a lease itself."""
     for old, new in step.jobs.updated:
-        if old.status != new.status == "done" and new.token == old.token and not _has_ticket(step, old):
+        becomes_done = old.status != "done" and new.status == "done"
+        if becomes_done and new.token == old.token and not _has_ticket(step, old):
             yield f"marks {old.id!r} as done, but has no ticket for it"
 
 

@@ -34,6 +34,7 @@ MACHINE_SETTINGS = settings(
 def any_opening(draw: st.DrawFn) -> Opening:
     """Draw the calls that lead to some situation. Most are drawn whole, but a failure shrinks toward none of them."""
     opening = draw(st.sampled_from(list(dict.fromkeys(openings(draw(st.runner()).target).values()))))
+    # The range is far longer than any opening, so most lengths cut nothing off.
     return opening[: draw(st.integers(0, 4 * MAX_CALLS))]
 
 

@@ -21,8 +21,8 @@ from model.search import Search
 from stateful_tests.scenarios import plain_calls
 from stateful_tests.situations import all_situations, situations_of
 
-MAX_CALLS = 8
-MAX_ROWS = 2
+MAX_CALLS = 8  # the deepest situations take about six
+MAX_ROWS = 2  # in each table; no situation needs a third job
 
 Opening = tuple[Call, ...]
 

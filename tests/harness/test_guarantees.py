@@ -113,6 +113,11 @@ WRONG_QUEUES = {
         "only through its ticket",
         3,
     ),
+    "the worker's name is in a parameter that is not called owner": (
+        updating([arg.OWNER._replace(name="worker_id")], lambda job, name: job.owner == name, given_up),
+        "only through its ticket",
+        3,
+    ),
     "a purge": (by_operator("done", lambda _job: None), "issued twice", 6),
     "a transfer": (by_holder(lambda job: job._replace(owner="w")), "issued twice", 3),
     "a claim repeats a ticket": (altered("claim", with_the_current_ticket), "issued twice", 3),
