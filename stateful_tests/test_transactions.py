@@ -17,6 +17,8 @@ from stateful_tests.scenarios import Program, scenarios, write_rows
 from stateful_tests.support import SETTINGS, Cancelled, assert_same
 from stateful_tests.transcript import different_rows
 
+pytestmark = pytest.mark.slow  # `tox run -e gate` runs these for every commit, so `tox run` need not
+
 LOCKED = "database is locked"
 FEWER = settings(SETTINGS, max_examples=60)
 

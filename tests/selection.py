@@ -1,51 +1,33 @@
-"""A pytest plugin with which ``.ci/run`` chooses among the slow tests. It lists the files that it has left out.
+"""A pytest plugin with which ``.ci/run`` chooses among the slow tests and the integration tests.
 
 The tests run in this order:
 
-1. those of every commit, which are marked ``essential``, or ``integration`` but not ``slow``;
-2. those of the packages that have changed, and among them first those that are nearest to a change;
+1. those of every commit, which are marked ``essential``;
+2. those that the changes can affect, nearest first, as ``impact`` finds them;
 3. a third of the other files, chosen by the hash of the commit.
 
-After the deadline, no test of the last two groups starts.
+After the deadline, no test of the last two groups starts. The run ends with the files that have taken the most time,
+and with those that it has left out.
 """
 
-import subprocess
+import math
 import time
 import zlib
 from collections import Counter
-from collections.abc import Iterable
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 import pytest
+from xdist.workermanage import WorkerController
+
+from tests.impact import GitError, UseGraph, git
 
 SLICES = 3
 RECENT_S = 4 * 3600
 """Commits are pushed in batches, and CI does not know where a batch begins. Those this close to the last one count."""
-
-HARNESS_TESTS = ("tests/harness", "tests/mutation")
-TESTS_ELSEWHERE = {
-    ".ci": ("tests/harness",),
-    "README.md": ("tests/test_docs.py", "tests/harness"),
-    "benchmarks": ("tests/benchmarks",),
-    "chaos": HARNESS_TESTS,
-    "client.py": (*HARNESS_TESTS, "tests/gate/exercises"),
-    "docs": ("tests/test_docs.py",),
-    "docs/contracts": ("tests/gate/exercises",),
-    "docs/lease-queue.md": ("tests/harness",),
-    "model": (*HARNESS_TESTS, "tests/gate/exercises"),
-    "src/_fencepost_pytest.py": ("tests/web/plugin",),
-    "src/fencepost/_moved": ("tests/test_moved.py",),
-    "src/fencepost/chaos": ("tests/test_docs.py",),
-    "src/fencepost/django.py": ("tests/web/plugin",),
-    "src/fencepost/sandbox": ("tests/cli", "tests/web/replay"),
-    "stateful_tests": HARNESS_TESTS,
-    "worker.py": (*HARNESS_TESTS, "tests/gate/exercises"),
-    "worker_postgres.py": ("tests/gate/exercises", "tests/races/test_shipped_queue.py"),
-}
-"""The tests of the code that ``tests/`` does not mirror."""
+SLOWEST_FILES = 10
 
 LEFT_OUT = "left out"
-UNCHANGED = "unchanged, and in another slice"
+UNAFFECTED = "unaffected, and in another slice"
 TOO_LATE = "after the deadline"
 REASON = pytest.StashKey[str]()
 
@@ -58,14 +40,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     if commit := config.getoption("slice"):
-        config.pluginmanager.register(Selection(config, commit))
-
-
-def git(root: Path, *arguments: str) -> list[str]:
-    process = subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True, check=False)  # noqa: S603, S607
-    if process.returncode:
-        raise pytest.UsageError(f"git {arguments[0]}: {process.stderr.strip()}")
-    return process.stdout.splitlines()
+        try:
+            config.pluginmanager.register(Selection(config, commit))
+        except GitError as error:
+            raise pytest.UsageError(error) from None
 
 
 def changed_files(root: Path, commit: str, since: str | None) -> set[str]:
@@ -75,26 +53,12 @@ def changed_files(root: Path, commit: str, since: str | None) -> set[str]:
     return set(git(root, "log", "--format=", "--name-only", "--no-renames", *commits, "--")) - {""}
 
 
-def places_in_tests(changed: str) -> list[PurePosixPath]:
-    """Return where the tests of a file are, or would be: ``src/fencepost/web/a.py`` has ``tests/web/a.py``."""
-    path = PurePosixPath(changed)
-    places = []
-    for code, tests in TESTS_ELSEWHERE.items():
-        if path.is_relative_to(code):
-            places += map(PurePosixPath, tests)
-    mirrored = [directory for directory in ("src/fencepost", "tests") if path.is_relative_to(directory)]
-    return [*places, *("tests" / path.relative_to(directory) for directory in mirrored)]
-
-
-def nearness(test_file: str, places: Iterable[PurePosixPath]) -> int:
-    """Return the most levels below ``tests/`` that a file shares with a place. It is 0 if its package is unchanged."""
-    path = PurePosixPath(test_file)
-    shared = [part for place in places for part in (path, *path.parents) if place.is_relative_to(part)]
-    return max([0, *(len(part.parts) - 1 for part in shared)])
-
-
 def runs_on_every_commit(item: pytest.Item) -> bool:
-    return item.get_closest_marker("essential") is not None or item.get_closest_marker("slow") is None
+    return item.get_closest_marker("essential") is not None
+
+
+def file_of(test: pytest.Item | pytest.TestReport) -> str:
+    return test.nodeid.partition("::")[0]
 
 
 class Selection:
@@ -102,24 +66,31 @@ class Selection:
 
     def __init__(self, config: pytest.Config, commit: str) -> None:
         (self.hash,) = git(config.rootpath, "rev-parse", "--verify", f"{commit}^{{commit}}")
-        changed = changed_files(config.rootpath, self.hash, config.getoption("since"))
-        self.places = {place for file in changed for place in places_in_tests(file)}
         self.deadline = config.getoption("deadline")
+        self.seconds: Counter[str] = Counter()
+        if hasattr(config, "workerinput"):
+            self.distances = config.workerinput["distances"]
+        else:
+            changed = changed_files(config.rootpath, self.hash, config.getoption("since"))
+            self.distances = UseGraph(config.rootpath).distances(changed)
+
+    def pytest_configure_node(self, node: WorkerController) -> None:
+        """Spare each worker of xdist the seconds that it takes to parse the repository."""
+        node.workerinput["distances"] = self.distances
 
     @pytest.hookimpl(trylast=True)  # after pytest has grouped the tests by their fixtures
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        files = {item: item.nodeid.partition("::")[0] for item in items}
-        levels = {file: nearness(file, self.places) for file in set(files.values())}
-        required = {files[item] for item in items if runs_on_every_commit(item)}
-        for item, file in files.items():
+        required = {file_of(item) for item in items if runs_on_every_commit(item)}
+        for item in items:
+            file = file_of(item)
             is_in_slice = zlib.crc32(file.encode()) % SLICES == int(self.hash, 16) % SLICES
-            if not (runs_on_every_commit(item) or levels[file] or is_in_slice):
-                item.stash[REASON] = UNCHANGED
+            if not (runs_on_every_commit(item) or file in self.distances or is_in_slice):
+                item.stash[REASON] = UNAFFECTED
 
-        def rank(item: pytest.Item) -> tuple[bool, int, int]:
+        def rank(item: pytest.Item) -> tuple[bool, float, int]:
             # Among equals, the hash decides, so that a deadline does not always cut off the same files.
-            file = files[item]
-            return file not in required, -levels[file], zlib.crc32(f"{self.hash} {file}".encode())
+            file = file_of(item)
+            return file not in required, self.distances.get(file, math.inf), zlib.crc32(f"{self.hash} {file}".encode())
 
         items.sort(key=rank)
 
@@ -138,9 +109,16 @@ class Selection:
             return LEFT_OUT, "-", LEFT_OUT.upper()
         return None
 
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self.seconds[file_of(report)] += report.duration
+
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        terminalreporter.section(f"the slowest files, of {self.seconds.total():.0f} s in all workers")
+        for file, seconds in self.seconds.most_common(SLOWEST_FILES):
+            terminalreporter.line(f"{seconds:>4.0f} s  {file}")
+
         reports = terminalreporter.stats.get(LEFT_OUT, [])
-        counts = Counter((dict(each.user_properties)[LEFT_OUT], each.nodeid.partition("::")[0]) for each in reports)
-        terminalreporter.section(f"{len(reports)} slow tests were left out")
+        counts = Counter((dict(each.user_properties)[LEFT_OUT], file_of(each)) for each in reports)
+        terminalreporter.section(f"{len(reports)} tests were left out")
         for (reason, file), count in sorted(counts.items()):
             terminalreporter.line(f"{count:>4}  {file}: {reason}")

@@ -9,6 +9,7 @@ import tomllib
 
 import pytest
 
+from tests.imports import imported_modules
 from tests.test_layout import MODULES, ROOT, top_level_imports_of
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
@@ -27,12 +28,7 @@ def modules_of(requirements):
 
 
 def imported_by(source):
-    names = set()
-    for node in ast.walk(ast.parse(source)):
-        if isinstance(node, ast.Import):
-            names.update(alias.name for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            names.add(node.module)
+    names = imported_modules(ast.walk(ast.parse(source)), known_modules=())
     return {name.partition(".")[0] for name in names}
 
 

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.imports import imported_modules, nodes_in
+
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "fencepost"
 EXAMPLES_OF_KINDS = PACKAGE / "findings" / "explain" / "kinds"  # check files, which the package only prints
@@ -84,23 +86,10 @@ def modules_in_package():
 MODULES = modules_in_package()
 
 
-def nodes_in(file):
-    return list(ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
-
-
 @functools.cache  # several tests need the imports of every module
 def imports_of(file):
     """Return the modules that a file imports, also within functions. A relative import starts with a dot."""
-    modules = set()
-    for node in nodes_in(file):
-        if isinstance(node, ast.Import):
-            modules.update(alias.name for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            source = "." * node.level + (node.module or "")
-            for alias in node.names:
-                submodule = f"{source}.{alias.name}"
-                modules.add(submodule if submodule in MODULES else source)
-    return modules
+    return imported_modules(nodes_in(file), MODULES)
 
 
 def own_imports_of(module):

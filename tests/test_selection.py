@@ -1,4 +1,4 @@
-"""``.ci/run`` takes the slow tests of what has changed and a slice of the others, and says which it has left out."""
+"""``.ci/run`` takes the tests that a change can affect and a slice of the others, and says which it has left out."""
 
 import os
 import re
@@ -8,17 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from tests.selection import RECENT_S, TESTS_ELSEWHERE, nearness, places_in_tests
+from tests.selection import RECENT_S, SLOWEST_FILES
 
 ROOT = Path(__file__).parents[1]
 NOW_S = 1_700_000_000
 
 SLOW = "import pytest\n@pytest.mark.slow\ndef test_it(): pass\n"
 OPTIONAL = {f"tests/{package}/test_{number}.py" for package in ("cli", "gate/a", "gate/b") for number in range(4)}
+ESSENTIAL = f"{SLOW}pytestmark = pytest.mark.essential\n"
 REQUIRED = {
-    "tests/web/test_essential.py": f"{SLOW}pytestmark = pytest.mark.essential\n",
-    "tests/web/test_integration.py": SLOW.replace("slow", "integration"),
+    "tests/web/test_slow.py": ESSENTIAL,
+    "tests/web/test_integration.py": ESSENTIAL.replace("slow", "integration"),
 }
+PACKAGES = [f"{top}/{name}" for top in ("tests", "src/fencepost") for name in (".", "cli", "gate", "gate/a", "gate/b")]
 
 
 def collect(*options):
@@ -37,16 +39,6 @@ def test_each_test_is_in_exactly_one_of_the_environments_test_and_slow():
     assert quick | slow == collect()
 
 
-def test_each_package_has_tests_that_a_change_selects():
-    test_files = [str(file.relative_to(ROOT)) for file in ROOT.glob("tests/**/test_*.py")]
-    packages = [path for path in (ROOT / "src/fencepost").iterdir() if path.is_dir() and path.name != "__pycache__"]
-    for package in packages:
-        places = places_in_tests(f"src/fencepost/{package.name}/new.py")
-        assert any(nearness(file, places) for file in test_files), package
-    for code, tests in TESTS_ELSEWHERE.items():
-        assert [name for name in (code, *tests) if not (ROOT / name).exists()] == []
-
-
 class Repository:
     """A small project, whose first commit is not recent."""
 
@@ -54,7 +46,11 @@ class Repository:
         self.directory = directory
         self.git("init", "-q")
         files = {"pytest.ini": "[pytest]\nmarkers = slow\n essential\n integration\n", **REQUIRED}
-        self.commit(NOW_S - 2 * RECENT_S, files | dict.fromkeys(OPTIONAL, SLOW))
+        files |= {f"{package}/__init__.py": "" for package in PACKAGES}
+        files["src/fencepost/gate/a/user.py"] = "import fencepost.gate.b.code"
+        files |= dict.fromkeys(OPTIONAL, SLOW)
+        files["tests/gate/a/test_0.py"] = SLOW.replace("slow", "integration")
+        self.commit(NOW_S - 2 * RECENT_S, files)
 
     def git(self, *arguments, at_s=NOW_S):
         environment = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
@@ -74,11 +70,12 @@ class Repository:
         command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-p", "tests.selection", "-p", "xdist"]
         command += ["--import-mode=importlib", "-rp", "--slice=HEAD", *options]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-        environment["PYTHONPATH"] = str(ROOT)
+        environment |= {"PYTHONPATH": str(ROOT), "PYTHONSAFEPATH": "1"}  # the plugin is in our `tests`, not in its own
         output = subprocess.check_output(command, cwd=self.directory, env=environment, text=True)  # noqa: S603
         passed = re.findall(r"^PASSED (\S+)::", output, re.MULTILINE)
         left_out = dict(re.findall(r"^ +1  (\S+): (.*)", output, re.MULTILINE))
         assert sorted([*passed, *left_out]) == sorted([*REQUIRED, *OPTIONAL])
+        assert len(re.findall(r"^ +\d+ s  tests/\S+$", output, re.MULTILINE)) == SLOWEST_FILES
         return passed, left_out
 
 
@@ -92,7 +89,7 @@ def files_in(directory):
 
 
 @pytest.mark.integration
-def test_the_tests_of_a_changed_package_run_and_the_nearest_come_first(repository):
+def test_the_tests_of_a_changed_package_and_of_its_users_run_and_the_nearest_come_first(repository):
     repository.commit(NOW_S - RECENT_S // 2, {"src/fencepost/gate/b/code.py": ""})
     repository.commit(NOW_S, {"LICENSE": ""})
     passed, left_out = repository.run()
@@ -101,7 +98,7 @@ def test_the_tests_of_a_changed_package_run_and_the_nearest_come_first(repositor
         files_in("tests/gate/b"),
         files_in("tests/gate/a"),
     ]
-    assert set(left_out.values()) == {"unchanged, and in another slice"}
+    assert set(left_out.values()) == {"unaffected, and in another slice"}
 
 
 @pytest.mark.integration
@@ -114,7 +111,7 @@ def test_an_older_change_counts_only_on_request(repository):
 
 @pytest.mark.integration
 def test_after_the_deadline_only_the_tests_of_every_commit_run(repository):
-    repository.commit(NOW_S, {"src/fencepost/gate/a/code.py": ""})
+    repository.commit(NOW_S, {"src/fencepost/gate/b/code.py": ""})
     passed, left_out = repository.run("--deadline=1", "-n1")
     assert set(passed) == set(REQUIRED)
     assert {left_out[file] for file in files_in("tests/gate")} == {"after the deadline"}

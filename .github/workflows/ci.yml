@@ -57,7 +57,7 @@ jobs:
         with:
           python-version: "3.11"
       - run: sudo apt-get update && sudo apt-get install --yes strace pgbouncer
-      - run: pip install tox-uv && tox run -e slow,exam
+      - run: pip install tox-uv && tox run -e slow
 
   # Python 3.11 has the fewest of the system's functions there, and 3.14 has other bytecode for a lock.
   macos:

@@ -5,6 +5,8 @@ import pytest
 from fencepost.gate.runner import Check, RunSettings, Status
 from tests.check_files import run_check, write_check_file
 
+pytestmark = pytest.mark.essential
+
 CHECK_FILE = """
 import time
 from pathlib import Path

@@ -13,7 +13,7 @@ from fencepost.gate.runner import Runner
 from fencepost.sandbox import kernel
 from tests.cli.helpers import PLAIN_COMMAND, run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 PREAMBLE = """
 import asyncio, contextlib, ctypes, logging, mmap, multiprocessing, os, shutil, signal, socket, sqlite3, tempfile, time
@@ -89,7 +89,6 @@ def real(tmp_path):
     assert {path: path.read_bytes() for path in directory.iterdir()} == before
 
 
-@pytest.mark.essential
 @pytest.mark.skipif(not kernel.landlock_version(), reason="needs Landlock")
 def test_each_function_that_reaches_outside_is_left_out_with_the_reason(tmp_path, real):
     methods = "".join(METHOD.format(name=name, statement=statement) for name, (statement, _) in ESCAPES.items())

@@ -262,6 +262,7 @@ def test_bad_input_exits_with_status_2(arguments, message):
     assert message in run.stderr
 
 
+@pytest.mark.essential
 def test_a_run_leaves_no_file_behind_but_its_results(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
@@ -272,6 +273,7 @@ def test_a_run_leaves_no_file_behind_but_its_results(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("stop_signal", [signal.SIGINT, signal.SIGTERM], ids=lambda number: number.name)
+@pytest.mark.essential
 def test_an_interrupted_run_leaves_no_process_or_file_behind(tmp_path, monkeypatch, stop_signal):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     announce_and_hang = 'os.write(2, b"%d\\n" % os.getpid()); os.read(os.pipe()[0], 1)'

@@ -48,7 +48,7 @@ def test_seed(number):
 """
 
 # Some tests run most of the harness, which can come near the default timeout on a busy machine.
-pytestmark = [pytest.mark.integration, pytest.mark.essential, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(autouse=True)
@@ -280,6 +280,7 @@ def test_widen_is_refused_if_only_the_engine_runs():
     assert "error: --widen is for the harness" in process.stdout
 
 
+@pytest.mark.essential
 def test_with_block_network_a_solution_never_runs_outside_the_guard():
     replace_engine()
     Path("mine.py").write_text("open('imported', 'w').close()")
@@ -338,6 +339,7 @@ def test_however_the_tests_fail_the_gate_fails_briefly(source, message):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("part", ["stateful_tests", "engine"])
+@pytest.mark.essential
 def test_ctrl_c_leaves_no_process_behind(part):
     wait = "import pathlib, time; pathlib.Path('waiting').touch(); time.sleep(600)"
     replace_engine(program=wait)

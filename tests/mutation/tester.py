@@ -111,8 +111,13 @@ class MutationTester:
                     break
         return Outcome(implementation, results)
 
+    def close(self) -> None:
+        """End the processes of the runners. Otherwise, they exit when this process does."""
+        for runner in self._runners.values():
+            runner.close()
+
     def _runner(self, exercise: str) -> Runner:
-        """Return this thread's runner for the exercise. Its process exits when ours does."""
+        """Return this thread's runner for the exercise."""
         key = (threading.get_ident(), exercise)
         if key not in self._runners:
             self._runners[key] = Runner(shipped_file(exercise), RunSettings(exercise=exercise))

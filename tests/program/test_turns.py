@@ -3,6 +3,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.essential
+
 PROLOGUE = """
 import sqlite3
 from fencepost import begin_call, both_halfway, in_turns

@@ -111,6 +111,7 @@ def test_a_failed_login_is_reported_without_the_password():
     assert "not-the-password" not in str(error.getrepr(style="short"))
 
 
+@pytest.mark.essential
 def test_a_failing_test_does_not_show_the_password():
     def fail(_url):
         raise AssertionError

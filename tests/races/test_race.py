@@ -547,6 +547,7 @@ def test_a_result_that_is_changed_later_is_compared_as_it_was(clients):
 # Resources
 
 
+@pytest.mark.essential
 def test_ctrl_c_restores_the_database(clients):
     threads = threading.active_count()
     calls = itertools.count()

@@ -15,8 +15,6 @@ from fencepost.schedules.search import Search, learning, simplest
 from fencepost.schedules.strategies import replay, sampled
 from tests.schedules.memory import LockTimeout, Memory
 
-pytestmark = pytest.mark.essential
-
 
 @pytest.fixture
 def memory():

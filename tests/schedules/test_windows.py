@@ -10,8 +10,6 @@ from fencepost.schedules.windows import Promise, find_windows, through_windows
 from tests.schedules.memory import Memory
 from tests.schedules.test_search import increment, random_program
 
-pytestmark = pytest.mark.essential
-
 
 @pytest.fixture
 def memory():

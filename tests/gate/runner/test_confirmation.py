@@ -163,6 +163,7 @@ def test_a_module_of_the_project_is_found_as_the_docstring_says(tmp_path, monkey
     assert result.finding.python_path == ["app"]
 
 
+@pytest.mark.essential
 def test_effects_are_stubbed(tmp_path):
     mail = tmp_path / "mail"
     source = f"{ONE_CALL}def _send(): os.mkdir({str(mail)!r})\nEFFECTS = [_send]\ndef add(shop): return _send() or 2\n"
@@ -170,6 +171,7 @@ def test_effects_are_stubbed(tmp_path):
     assert not mail.exists()
 
 
+@pytest.mark.essential
 def test_the_guard_refuses_a_connection_of_the_reproducer_without_losing_the_finding(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCEPOST_BLOCK_NETWORK", "1")
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -279,6 +281,7 @@ def add(con):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flushes", [False, True])
+@pytest.mark.essential
 def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path):
     source = REDIS_COUNTER
     if flushes:
@@ -295,6 +298,7 @@ def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_ctrl_c_during_a_reproducer_leaves_nothing_behind(tmp_path):
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

@@ -46,6 +46,7 @@ def run_script(directory, finding, *arguments, **variables):
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environment(tmp_path):
     path = "__import__('os').environ.get('DATABASE_URL', 'queue.db').removeprefix('sqlite:///')"
     finding = finding_of(tmp_path, SQLITE_QUEUE.replace('"queue.db"', path) + PEEKING_WORKER, KILL_AFTER_JOB)
@@ -58,6 +59,7 @@ def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environ
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_a_reproducer_uses_only_an_empty_database_that_is_given_to_it(other_redis, tmp_path):
     finding = finding_of(tmp_path, REDIS_QUEUE + POPPING_WORKER, Check("killed", "the start of job a #1"))
     url = f"redis://127.0.0.1:{other_redis.url.port}/0"
@@ -70,6 +72,7 @@ def test_a_reproducer_uses_only_an_empty_database_that_is_given_to_it(other_redi
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_the_guard_is_active_while_a_reproducer_is_confirmed(other_redis, tmp_path):
     only_in_reproducer = (
         "if 'embedded' in did.__module__:\n"

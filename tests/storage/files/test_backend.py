@@ -21,8 +21,6 @@ from fencepost.storage.interception.failpoints import on_failpoint
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.interception.tracing import Recording
 
-pytestmark = pytest.mark.essential
-
 DATA = Path("data")
 COUNTED_BOTH = {((1, 2), False), ((2, 1), False)}
 

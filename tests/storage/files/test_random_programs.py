@@ -13,8 +13,6 @@ from fencepost.gate.engine.process_host import ProcessHost
 from fencepost.schedules.footprints import Space
 from tests.storage.brute_force import BrokenIndependence
 
-pytestmark = pytest.mark.essential
-
 
 class Client:
     """Each operation is one step. A client starts with a descriptor of "a", and gets another one by opening a file."""

@@ -27,7 +27,7 @@ from fencepost.storage.guard.policy import ALLOW_HOSTS, Policy
 from fencepost.storage.guard.rules import guard
 from tests.storage.guard.support import REDIS_DELETE, listener
 
-pytestmark = pytest.mark.unit
+pytestmark = [pytest.mark.unit, pytest.mark.essential]
 
 PATCHED_OWNERS = (
     socket,

@@ -6,6 +6,8 @@ from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
 from tests.storage.guard.support import EXIT_UNKNOWN, check
 
+pytestmark = pytest.mark.essential
+
 JOBS_IN_DATABASE_15 = """
 import redis
 def open(url): return redis.Redis("127.0.0.1", {port}, db=15)

@@ -10,6 +10,8 @@ from fencepost.gate.reproducer.standalone import standalone
 from fencepost.program import postgres as released_tools
 from fencepost.program import postgres_faults
 
+pytestmark = pytest.mark.essential
+
 COUNTS_STATEMENTS = """
 import sys
 import psycopg

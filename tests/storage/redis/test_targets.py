@@ -143,6 +143,7 @@ def test_an_operation_without_a_command_does_not_make_the_client_look_unseen(tmp
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_the_users_server_is_left_empty(tmp_path, server):
     checks = [("kill", "give_back"), ("kill", "take")]
     faulty, correct = run_checks(tmp_path, NON_ATOMIC_LIST, checks, database=server.url.text)
@@ -152,6 +153,7 @@ def test_the_users_server_is_left_empty(tmp_path, server):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_the_users_server_is_refused_if_it_holds_data(tmp_path, server):
     server.admin.pipeline(["SELECT", 3], ["SET", "a", "b"])
     with pytest.raises(ConfigError, match="the server is not empty; use an empty one"):

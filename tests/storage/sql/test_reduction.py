@@ -8,7 +8,7 @@ from fencepost.storage.database import GENERATED_IDS
 from tests.storage.sql.comparison import BrokenIndependence, laboratory
 from tests.storage.sql.programs import CLOCK, FOREIGN_KEYS, Program, random_programs
 
-pytestmark = [pytest.mark.integration, pytest.mark.essential]
+pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(scope="module")

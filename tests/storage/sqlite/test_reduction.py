@@ -15,8 +15,6 @@ from tests.storage.sqlite.programs import (
     random_programs,
 )
 
-pytestmark = pytest.mark.essential
-
 READ = "SELECT value FROM item WHERE id = 1"
 WRITE = "UPDATE item SET value = value + 1 WHERE id = 1"
 OTHER_WRITE = "UPDATE item SET value = value + 1 WHERE id = 2"

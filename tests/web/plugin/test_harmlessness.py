@@ -21,6 +21,8 @@ from fencepost.web.replay import checkpoint
 from tests.waiting import eventually
 from tests.web.replays import in_replay
 
+pytestmark = pytest.mark.essential
+
 
 @pytest.mark.integration
 def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):

@@ -4,6 +4,8 @@ import pytest
 
 from tests.web.conftest import Project
 
+pytestmark = pytest.mark.essential
+
 SECRETS = {
     "token": "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b",
     "password": "hunter2",

@@ -35,6 +35,8 @@ from fencepost.web.replay.sandbox import ReplaySandbox
 from fencepost.web.replay.server import _isolate
 from tests.web.replays import in_replay, is_untouched
 
+pytestmark = pytest.mark.essential
+
 # ruff: noqa: S603, S605, S607 - the sandbox is to stop these commands
 
 LIBC = ctypes.CDLL(None)

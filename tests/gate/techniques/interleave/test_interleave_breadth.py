@@ -7,8 +7,6 @@ from fencepost.gate.runner import Check, Status
 from fencepost.gate.techniques.interleave.technique import MAX_SCENARIOS
 from tests.gate.techniques.support import assert_passed, check_source, difference
 
-pytestmark = pytest.mark.essential
-
 # Each new handle prepares the database in its first call. The bug needs a post that has a comment.
 BLOG = """
 import functools, sqlite3

@@ -11,8 +11,6 @@ from fencepost.schedules.footprints import OPAQUE
 from fencepost.storage.redis.footprints import ALL_KEYS
 from tests.storage.brute_force import BrokenIndependence
 
-pytestmark = pytest.mark.essential
-
 SCRIPT = "return(redis.call('incrby','b',ARGV[1]))"
 TOPICS = {
     "strings": [
