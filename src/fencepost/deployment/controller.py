@@ -108,7 +108,7 @@ class Deployment:
         self._settle_s = settle_s
         self._is_settled = is_settled
         self._times_reached: Counter[str] = Counter()  # by label
-        self._pause_at: str | None = None
+        self._pauses_at: Callable[[ReachedFailpoint], bool] | None = None  # only within ``run_until``
         self._paused_at: ReachedFailpoint | None = None
         self._held_jobs: list[ReachedFailpoint] | None = None  # a list only within ``start_together``
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -180,22 +180,33 @@ class Deployment:
 
         Each time that the worker has settled on its way, the clock leaps over the next of ``backoffs_s``.
         """
-        self._pause_at = failpoint
         self.board.reports_statements = True
         worker = self.start_worker()
 
-        def has_stopped() -> bool:
-            return self._paused_at is not None or worker.poll() is not None
+        def is_wanted(reached: ReachedFailpoint) -> bool:
+            return reached.name == failpoint
 
         for backoff_s in backoffs_s:
-            if not self.wait(self._settle_s, has_stopped):
-                self.clock.leap(backoff_s)
-        self.wait(timeout_s, has_stopped)
-        if self._paused_at is None:
+            if reached := self.run_until(is_wanted, self._settle_s, worker):
+                break
+            self.clock.leap(backoff_s)
+        else:
+            reached = self.run_until(is_wanted, timeout_s, worker)
+        if reached is None:
             return None
-        if self._paused_at.report.kind is WorkerFailpointKind.JOB_START:
+        if reached.report.kind is WorkerFailpointKind.JOB_START:
             self.wait(job_s)
-        return PausedWorker(worker, self._paused_at)
+        return PausedWorker(worker, reached)
+
+    def run_until(
+        self, pauses_at: Callable[[ReachedFailpoint], bool], timeout_s: float, worker: psutil.Popen
+    ) -> ReachedFailpoint | None:
+        """Return the first such failpoint, whose thread keeps waiting. Give up if the worker exits."""
+        self._pauses_at = pauses_at
+        self._paused_at = None
+        self.wait(timeout_s, lambda: self._paused_at is not None or worker.poll() is not None)
+        self._pauses_at = None
+        return self._paused_at
 
     def start_successor(self, delay_s: float) -> None:
         """Advance the clock of all workers, start another one, and let them settle."""
@@ -266,7 +277,7 @@ class Deployment:
         while failpoint := self._receive(deadline - time.monotonic()):
             if observer:
                 observer(failpoint)
-            if failpoint.name == self._pause_at:
+            if self._paused_at is None and self._pauses_at and self._pauses_at(failpoint):
                 self._paused_at = failpoint
                 self.board.reports_statements = False  # no later statement is of interest
             elif self._held_jobs is not None and failpoint.report.kind is WorkerFailpointKind.JOB_START:

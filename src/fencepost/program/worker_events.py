@@ -1,6 +1,7 @@
 """The faults that can be injected into a worker that is paused at a failpoint. Most also start a successor."""
 
 import signal
+from collections.abc import Callable
 
 from fencepost.base.host.process_trees import descendants_of
 from fencepost.deployment.controller import (
@@ -68,6 +69,49 @@ def pause_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -
     deployment.start_successor(lease_s)
     wake_worker(deployment, worker)
     deployment.settle()
+
+
+def pause_until_takeover(deployment: Deployment, worker: PausedWorker, lease_s: float, up_to: str = "") -> None:
+    """Suspend the worker until a successor starts its job. The worker then goes first, up to the named failpoint."""
+    successor = await_takeover(deployment, worker, lease_s)
+    stale = wake_until(deployment, worker, lambda failpoint: failpoint.name == up_to)
+    for paused in filter(None, (successor, stale)):
+        wake_worker(deployment, paused)
+        deployment.settle()
+
+
+def await_takeover(
+    deployment: Deployment, worker: PausedWorker, lease_s: float, timeout_s: float = STARTUP_TIMEOUT_S
+) -> PausedWorker | None:
+    """Suspend the worker at the start of a job. Once a successor starts the same job, suspend and return that one."""
+    deployment.signal_worker(worker.process, signal.SIGSTOP)
+    label = worker.failpoint.report.label
+    successor = deployment.start_worker(lease_s)
+    start = deployment.run_until(lambda failpoint: failpoint.report.label == label, timeout_s, successor)
+    if start is None:  # a queue may recover a job in two steps, or after a back-off
+        deployment.clock.leap(lease_s)
+        start = deployment.run_until(lambda failpoint: failpoint.report.label == label, timeout_s, successor)
+    if start is None:
+        return None
+    deployment.signal_worker(successor, signal.SIGSTOP)
+    return PausedWorker(successor, start)
+
+
+def wake_until(
+    deployment: Deployment,
+    worker: PausedWorker,
+    pauses_at: Callable[[ReachedFailpoint], bool],
+    timeout_s: float = DEFAULT_SETTLE_S,
+) -> PausedWorker | None:
+    """Let a suspended worker continue, and suspend it again at the first such failpoint, if it reaches one in time."""
+    deployment.board.reports_statements = True
+    wake_worker(deployment, worker)
+    reached = deployment.run_until(pauses_at, timeout_s, worker.process)
+    deployment.board.reports_statements = False
+    if reached is None:
+        return None
+    deployment.signal_worker(worker.process, signal.SIGSTOP)
+    return PausedWorker(worker.process, reached)
 
 
 def pause_briefly(deployment: Deployment, worker: PausedWorker, timeout_s: float = DEFAULT_SETTLE_S) -> None:

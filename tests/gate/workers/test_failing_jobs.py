@@ -6,6 +6,9 @@ import pytest
 
 from fencepost.findings.kinds import Kind
 from fencepost.gate.runner import Check, Status
+from fencepost.gate.runner.worker_suite import JOBS_STILL_RETRIED
+from fencepost.gate.workers.failing import Fate
+from fencepost.gate.workers.retries import MAX_ATTEMPTS, Retries
 from tests.cli.helpers import run
 from tests.gate.techniques.support import assert_passed, replace_once
 from tests.gate.workers.check_files import runner_for
@@ -138,6 +141,33 @@ def test_a_retry_is_required_only_if_it_is_promised(tmp_path):
     assert_passed(result_of(tmp_path, source, FIRST_ATTEMPT))
     result = result_of(tmp_path, source + "PROMISE = {'raised': 'at least once'}", FIRST_ATTEMPT)
     assert (result.status, result.finding.diagnostic.kind) == (Status.FAILED, Kind.JOB_LOST)
+
+
+@pytest.mark.parametrize("attempts", [6, MAX_ATTEMPTS, MAX_ATTEMPTS + 1])
+def test_a_dead_letter_is_no_lost_job_however_many_attempts_precede_it(tmp_path, attempts):
+    source = replace_once(CORRECT, "attempts < 2", f"attempts < {attempts - 1}")
+    source = replace_once(source, "due = :now + 30", "due = 0")
+    with runner_for(tmp_path, source) as runner:
+        assert runner.run(EVERY_ATTEMPT).stats[JOBS_STILL_RETRIED] == (attempts >= MAX_ATTEMPTS)
+        assert_passed(runner.run(KILL))
+
+
+@pytest.mark.parametrize(
+    ("times", "fate"), [(1, Fate.RETRY), (MAX_ATTEMPTS - 1, Fate.NOTHING), (MAX_ATTEMPTS, Fate.NOTHING)]
+)
+def test_no_attempt_is_expected_beyond_those_that_were_seen(times, fate):
+    retries = Retries(
+        "a",
+        MAX_ATTEMPTS,
+        gives_up=False,
+        backoffs_s=(0,),
+        first_delay_s=0,
+        dead_words=None,
+        failpoints=(),
+        starts=(),
+        evidence=None,
+    )
+    assert retries.failing(times).fate is fate
 
 
 def test_the_reproducer_of_a_stale_write_fails_if_the_job_runs_again(tmp_path):

@@ -28,7 +28,7 @@ from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
-from fencepost.gate.workers.retries import Retries, observe_retries
+from fencepost.gate.workers.retries import MAX_ATTEMPTS, Retries, observe_retries
 from fencepost.gate.workers.run import FEW_JOBS
 from fencepost.gate.workers.script import Reproducer, write_reproducer
 from fencepost.gate.workers.slow import check_slow
@@ -48,6 +48,12 @@ JOBS_NOT_RETRIED = Stat(
     plural="jobs given up",
     is_trial=False,
     explanation="the worker does not retry a job that raises ConnectionError, so no retry was checked",
+)
+JOBS_STILL_RETRIED = Stat(
+    "jobs still retried",
+    singular="job still retried",
+    is_trial=False,
+    explanation=f"the worker makes at least {MAX_ATTEMPTS} attempts at a job, so giving up was not checked",
 )
 
 
@@ -166,6 +172,8 @@ class WorkerSuite(Suite):
             stats = Stats({FAILED_ATTEMPTS: retries.attempts})
             if retries.attempts == 1:
                 stats[JOBS_NOT_RETRIED] = 1
+            if not retries.gives_up:
+                stats[JOBS_STILL_RETRIED] = 1
         else:
             stats = Stats({FAILED_ATTEMPTS if check.technique == RAISED else INJECTED_FAULTS: 1})
         trials = checks.trials_with_failing_job(self._target, self._baseline, retries, check)

@@ -14,7 +14,7 @@ from fencepost.deployment.statement_labels import is_subscription
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
-from fencepost.gate.workers.pending import Rows, StoredWord, words_in
+from fencepost.gate.workers.pending import Rows, StoredWord, rows_about, tables_of_jobs, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
@@ -131,12 +131,20 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
             usual_s += _wait_for_rest_of_job(run, recorder)
         repeated = run.repeated_job()
         duplicate = run.evidence(repeated, fault=None) if repeated else None
-        pending_words = recorder.words_of_jobs() - words_in(target.rows())
+        final_rows = target.rows()
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.failpoints_with_fetches(), key=recorder.is_startup)
-    traits = WorkerTraits(import_sets_up, usual_s, frozenset(pending_words))
     first_job = next(iter(deployment.starts))
+    last_job = next(reversed(deployment.completions))
+    job_tables = tables_of_jobs(first_job, recorder.rows_of_put)
+    traits = WorkerTraits(
+        import_sets_up,
+        usual_s,
+        pending_words=frozenset(recorder.words_of_jobs() - words_in(final_rows)),
+        job_tables=job_tables,
+        keeps_results=bool(rows_about(last_job, final_rows - recorder.rows_at_last_effect, job_tables)),
+    )
     return WorkerBaseline(tuple(failpoints), traits, first_job, frozenset(recorder.code), duplicate)
 
 
@@ -192,8 +200,8 @@ class _Recorder:
         self._startup_code: set[Code] = set()  # the code that has not run since
         self._early_reads: dict[Code, str] = {}  # the first failpoint of each read before the first job
         self._run = run
-        self._rows_of_put = run.target.rows()
-        self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
+        self.rows_of_put = run.target.rows()
+        self._states = [_StorageState(first_seen_at=0, rows=self.rows_of_put)]
         self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
         self._completion_times: list[float] = []
 
@@ -211,7 +219,7 @@ class _Recorder:
             self._states.append(_StorageState(self._run.clock.warp.monotonic(), rows))
 
         kind = reached.report.kind
-        precedes_jobs = self._rows_of_put <= rows
+        precedes_jobs = self.rows_of_put <= rows
         has_job = kind is not WorkerFailpointKind.STATEMENT or not precedes_jobs
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
@@ -248,7 +256,7 @@ class _Recorder:
 
     def words_of_jobs(self) -> set[StoredWord]:
         """Return all words that were stored about jobs, except those that came and went during the worker's startup."""
-        words = words_in(self._rows_of_put)
+        words = words_in(self.rows_of_put)
         for state in self._states[self._first_state_with_job :]:
             words |= words_in(state.rows)
         return words

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.gate.results import Check
 from fencepost.gate.workers.baseline import WorkerBaseline
-from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
+from fencepost.gate.workers.events import RAISED, TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
 from fencepost.gate.workers.retries import Retries
@@ -43,7 +43,9 @@ def trials_at_failpoint(
     """Return the trials of an event. A read can go stale in two ways: its job has been started, or finished."""
     trial = partial(check_event, target, baseline, event=event, part=part)
     if event is WorkerEvent.HELD_UP and part in baseline.fetches:
-        return [trial, partial(trial, brief=True)]
+        return [trial, partial(trial, pause=Pause.BRIEF)]
+    if event is WorkerEvent.HELD_UP and part == baseline.first_start:
+        return [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
     return [trial]
 
 
@@ -66,7 +68,9 @@ def trials_with_failing_job(
             trials.append(partial(inject, part=failpoint.name, failing=failing))
     if event is WorkerEvent.KILLED:
         return trials
-    trials.append(partial(inject, part=baseline.first_start, failing=retries.failing(1)))  # it fails once it resumes
+    for start in retries.distinct_starts:  # the attempt fails once it resumes
+        trial = partial(inject, part=start.name, failing=retries.failing(start.failures + 1, start.earlier_backoffs_s))
+        trials += [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
     if retries.first_delay_s > 2 * BRIEF_S:
         trials += [partial(check_stale_fetch, target, baseline, retries, fetch=fetch) for fetch in baseline.fetches]
     return trials

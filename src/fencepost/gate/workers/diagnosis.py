@@ -9,7 +9,7 @@ from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
-from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
+from fencepost.gate.workers.failing import ALWAYS, Failing, Fate, NextAttempt
 from fencepost.gate.workers.findings import (
     EarlyRetry,
     JobBlocked,
@@ -18,6 +18,7 @@ from fencepost.gate.workers.findings import (
     JobLost,
     JobNotReleased,
     Leftover,
+    ResultDropped,
     ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
@@ -42,6 +43,12 @@ TRIGGERS = {
     WorkerEvent.HELD_UP: Trigger.PAUSE,
     WorkerEvent.UNANSWERED: Trigger.CONNECTION_LOSS,
     WorkerEvent.SLOW: Trigger.SLOW_JOB,
+}
+AFTER_DROPPED_RESULT = {
+    None: "this is only a warning, because both attempts have succeeded",
+    NextAttempt.NONE: "the job stays stored as one that has failed",
+    NextAttempt.LIMITED: "the job must succeed once more before its attempts run out",
+    NextAttempt.PERHAPS_ENDLESS: "this is only a warning, because the queue retries, and was not seen to give up",
 }
 
 
@@ -90,7 +97,7 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
     )
 
 
-def _consequence(problem: WorkerProblem) -> str:  # noqa: C901 - one case for each problem
+def _consequence(problem: WorkerProblem) -> str:  # noqa: C901, PLR0912 - one case for each problem
     match problem:
         case JobLost(job):
             return f"job {job!r} is lost"
@@ -105,6 +112,8 @@ def _consequence(problem: WorkerProblem) -> str:  # noqa: C901 - one case for ea
             return f"job {job!r} does not run"
         case EarlyRetry(job):
             return f"job {job!r} is retried before its back-off has ended"
+        case ResultDropped(job):
+            return f"the next worker's result for job {job!r} is dropped"
         case ResultOverwritten(job):
             return f"the result of job {job!r} is overwritten"
         case SlowShutdown(grace_s):
@@ -132,6 +141,8 @@ def _with_failure(condition: str, fault: WorkerFault, evidence: WorkerEvidence) 
     if evidence.failing is None:
         return condition
     failure = _failure(evidence.failing, evidence)
+    if fault.failpoint.is_doomed and fault.failpoint.failures:
+        return f"{condition}, and then that attempt, number {evidence.failing.times}, raises like those before it"
     if fault.failpoint.failures:
         return f"{failure}, and {condition}"
     return f"{condition}, and {failure} in another worker" if fault.is_brief else f"{condition}, and then {failure}"
@@ -184,7 +195,7 @@ def _location_without_fault(problem: WorkerProblem, history: History) -> Locatio
     return None
 
 
-def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901 - one case for each problem
+def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901, PLR0912 - one case for each problem
     problem = evidence.problem
     guarantee = evidence.guarantee.value
     match problem:
@@ -203,6 +214,10 @@ def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901 - one cas
         case EarlyRetry(job):
             expected = "it to wait, as a worker that fetches the job anew does"
             return Difference(f"worker 1 started job {job!r}", "as soon as it resumed", "expected", (expected,))
+        case ResultDropped(job):
+            return Difference(
+                f"while worker 2 held job {job!r}, worker 1", _change(problem), "expected", ("no change",)
+            )
         case ResultOverwritten(job):
             subject = f"after worker 2 had completed job {job!r}, worker 1"
             return Difference(subject, _change(problem), "expected", ("no change",))
@@ -238,10 +253,13 @@ def _notes(evidence: WorkerEvidence) -> list[str]:
         name = evidence.history.name_of(evidence.problem.worker)
         notes.append(f"{name} printed: {shorten(evidence.problem.error, ERROR_WIDTH)}")
     if isinstance(evidence.problem, JobLost) and evidence.pending_words:
-        traces = [_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)[:MAX_TRACES]]
-        notes.append(f"the storage still has {', '.join(traces)}, as it does while a job is unfinished")
+        traces = list(dict.fromkeys(_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)))
+        notes.append(f"the storage still has {', '.join(traces[:MAX_TRACES])}, as it does while a job is unfinished")
     if isinstance(evidence.problem, JobLost) and evidence.failing and evidence.failing.fate is Fate.DEAD_LETTER:
         notes.append("nor is it stored as a failed job, which it is after its last attempt if nothing else happens")
+    if isinstance(evidence.problem, ResultDropped):
+        outlook = AFTER_DROPPED_RESULT[evidence.failing.next_attempt if evidence.failing else None]
+        notes.append(f"worker 2 then completed the job within its lease, but stored no result; {outlook}")
     if isinstance(evidence.problem, WorkerStalled):
         if subscription := evidence.history.lost_subscription():
             statement = shorten(subscription.subject, ERROR_WIDTH)

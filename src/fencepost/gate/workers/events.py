@@ -6,7 +6,7 @@ has two, ``the start of job a`` and ``did a``. By default, each fault strikes af
 after certain reads. A ``BEGIN`` or ``ROLLBACK`` that a driver sends by itself is checked only if the user names it.
 """
 
-from enum import StrEnum, auto
+from enum import Enum, StrEnum, auto
 
 from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 
@@ -14,6 +14,14 @@ TOGETHER = "together"
 """The technique that runs several workers at once. It has no event."""
 RAISED = "raised"
 """The technique in which a job raises an exception, and nothing else happens."""
+
+
+class Pause(Enum):
+    """When a worker that is held up resumes."""
+
+    BRIEF = auto()  # as soon as the next worker has acted, and before any lease expires
+    UNTIL_TAKEOVER = auto()  # after its lease, while its successor holds the job
+    UNTIL_SETTLED = auto()  # after its lease, once its successor has finished
 
 
 class WorkerEvent(StrEnum):

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import Pause, WorkerEvent
 from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
     JobBlocked,
@@ -28,10 +28,13 @@ class WorkerFault:
     failpoint: ReachedFailpoint
     duration_s: float = 0
     """For a slow job: how long it had been running when it started again."""
-    is_brief: bool = False
-    """For a pause: whether it has ended as soon as the next worker had acted, and not after a lease."""
+    pause: Pause = Pause.UNTIL_SETTLED
     follows_fetch: bool = False
     """For a pause: whether the worker has only looked for a job so far."""
+
+    @property
+    def is_brief(self) -> bool:
+        return self.pause is Pause.BRIEF
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,7 +67,7 @@ class WorkerEvidence:
         if isinstance(self.problem, JobDuplicated):
             return not self.guarantee.forbids_duplicates
         if isinstance(self.problem, ResultOverwritten):
-            return not self.problem.is_failure
+            return not self.problem.is_harmful
         return isinstance(self.problem, Leftover | JobBlocked)
 
     @property

@@ -9,7 +9,7 @@ import psutil
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import WorkerBaseline
-from fencepost.gate.workers.events import RAISED, WorkerEvent
+from fencepost.gate.workers.events import RAISED, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import EarlyRetry, JobLost
@@ -49,7 +49,9 @@ def check_stale_fetch(
 
     def check() -> WorkerEvidence | None:
         failing = retries.failing(1)
-        return check_event(target, baseline, new_directory(directory), WorkerEvent.HELD_UP, fetch, failing, brief=True)
+        return check_event(
+            target, baseline, new_directory(directory), WorkerEvent.HELD_UP, fetch, failing, pause=Pause.BRIEF
+        )
 
     evidence = check()
     if evidence is None or evidence.fault is None or not isinstance(evidence.problem, EarlyRetry):

@@ -17,6 +17,14 @@ class Fate(Enum):
     NOTHING = auto()
 
 
+class NextAttempt(Enum):
+    """What follows a failed attempt, if nothing else goes wrong."""
+
+    NONE = auto()
+    LIMITED = auto()  # a retry, by a queue that was seen to give up in the end
+    PERHAPS_ENDLESS = auto()
+
+
 @dataclass(frozen=True)
 class Failing:
     """The first attempts at ``job`` raise."""
@@ -30,3 +38,5 @@ class Failing:
     """The leaps on the way to the failpoint of the run."""
     dead_words: frozenset[StoredWord] = frozenset()
     """The words that are stored about the job once the queue has given up on it."""
+    next_attempt: NextAttempt = NextAttempt.PERHAPS_ENDLESS
+    """What follows the last of these failures."""

@@ -65,8 +65,16 @@ class ResultOverwritten:
     job: str
     lost_words: tuple[str, ...]
     new_words: tuple[str, ...]
-    is_failure: bool
-    """Whether the worker's own attempt has failed. If it has succeeded too, this is only a warning."""
+    is_harmful: bool
+    """If not, this is only a warning. The stale worker's own attempt may have succeeded too, for example."""
+
+
+@dataclass(frozen=True)
+class ResultDropped(ResultOverwritten):
+    """A worker whose lease has expired ends the job that its successor holds, whose success then changes nothing."""
+
+    failpoint: str
+    """The name of the failpoint after the stale write."""
 
 
 @dataclass(frozen=True)

@@ -87,7 +87,7 @@ class Prolonged(Record):
 
 @dataclass(frozen=True)
 class Overwrote(Record):
-    """The deployment notices that a worker has changed the stored result of a job."""
+    """The deployment notices that a worker has changed what its successor had stored about a job."""
 
     job: str
 

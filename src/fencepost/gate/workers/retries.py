@@ -17,21 +17,23 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Code, WorkerBaseline
 from fencepost.gate.workers.events import RAISED
 from fencepost.gate.workers.evidence import WorkerEvidence
-from fencepost.gate.workers.failing import ALWAYS, Failing, Fate
+from fencepost.gate.workers.failing import ALWAYS, Failing, Fate, NextAttempt
 from fencepost.gate.workers.findings import JobBlocked, JobLost
 from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, WorkerRun, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
-MAX_ATTEMPTS = 6  # a queue that makes this many counts as one that never gives up
+MAX_ATTEMPTS = 12  # shows the end of ten retries; nothing is assumed about a later attempt
 MAX_FAILPOINTS = 6  # after each failure
 SHORT_BACKOFF_S = 60  # the first leap is short, because a job may also have a deadline
 LONG_BACKOFF_S = 3600
+BACKOFF_LOOKAHEAD = 5  # a back-off may be random, so a run allows for those of this many later attempts
+BACKOFF_GROWTH = 2  # a long leap is this many times all leaps so far, to keep up with an exponential back-off
 
 
 @dataclass(frozen=True)
 class HandlerFailpoint:
-    """A failpoint in the code that handles a failure, or that moves a job whose retry is due."""
+    """A failpoint in the code that handles a failure or moves a job whose retry is due, or the start of an attempt."""
 
     name: str
     failures: int
@@ -47,25 +49,39 @@ class Retries:
     job: str
     attempts: int
     gives_up: bool
-    backoff_s: float
-    """As in ``Failing``."""
+    """Whether the queue was seen to give up. If not, it may still do so right after the last of these attempts."""
+    backoffs_s: tuple[float, ...]
+    """For each attempt, the longest leap of the clock on the way to it."""
     first_delay_s: float
     """The time from the first attempt to the second, if there is one."""
     dead_words: frozenset[StoredWord] | None
     """As in ``Failing``; None if no row names the job in the end."""
     failpoints: tuple[HandlerFailpoint, ...]
+    starts: tuple[HandlerFailpoint, ...]
+    """The start of each attempt of the first worker."""
     evidence: WorkerEvidence | None
+
+    @property
+    def distinct_starts(self) -> list[HandlerFailpoint]:
+        """The starts of the first attempt, and of the last two. A takeover may count as an attempt, or not."""
+        last = [start for start in self.starts[1:] if self.gives_up and start.failures >= self.attempts - 2]
+        return [*self.starts[:1], *last]
 
     def failing(self, times: int, earlier_backoffs_s: tuple[float, ...] = ()) -> Failing:
         """Return the plan for a run in which this many attempts fail, and a second fault may cost one more."""
-        attempts_left = self.attempts - times if self.gives_up else MAX_ATTEMPTS
+        attempts_left = self.attempts - times
         if attempts_left > 1:
             fate = Fate.RETRY
         elif self.dead_words is not None:
             fate = Fate.DEAD_LETTER
         else:
-            fate = Fate.RETRY if attempts_left else Fate.NOTHING
-        return Failing(self.job, times, fate, self.backoff_s, earlier_backoffs_s, self.dead_words or frozenset())
+            fate = Fate.RETRY if attempts_left and self.gives_up else Fate.NOTHING
+        next_attempt = NextAttempt.PERHAPS_ENDLESS
+        if self.gives_up:
+            next_attempt = NextAttempt.LIMITED if attempts_left else NextAttempt.NONE
+        backoff_s = max(self.backoffs_s[: times + BACKOFF_LOOKAHEAD])
+        dead_words = self.dead_words or frozenset()
+        return Failing(self.job, times, fate, backoff_s, earlier_backoffs_s, dead_words, next_attempt)
 
 
 def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> Retries:
@@ -83,10 +99,11 @@ def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: P
             job=job,
             attempts=attempts,
             gives_up=gives_up,
-            backoff_s=max(observer.backoffs_s, default=0),
+            backoffs_s=tuple(observer.longest_backoffs_s),
             first_delay_s=observer.first_delay_s,
             dead_words=frozenset(words_in(dead_letter)) if dead_letter else None,
             failpoints=tuple(observer.failpoints),
+            starts=tuple(observer.starts),
             evidence=_judge_other_job(run, job, gives_up=gives_up),
         )
 
@@ -117,6 +134,8 @@ class _Observer:
 
     def __init__(self, run: WorkerRun, baseline: WorkerBaseline) -> None:
         self.failpoints: list[HandlerFailpoint] = []
+        self.starts: list[HandlerFailpoint] = []
+        self.longest_backoffs_s: list[float] = []
         self.backoffs_s: list[float] = []
         self._run = run
         self._job = baseline.first_job
@@ -148,7 +167,8 @@ class _Observer:
         is_known_to_wait = bool(self.backoffs_s) and not run.traits.has_long_jobs
         if self._fails_again(failures, QUIET_S if is_known_to_wait else run.traits.settle_s):
             return True
-        for backoff_s in (min(lease_s, SHORT_BACKOFF_S), max(lease_s, LONG_BACKOFF_S)):
+        long_s = max(lease_s, LONG_BACKOFF_S, BACKOFF_GROWTH * sum(self.backoffs_s))
+        for backoff_s in (min(lease_s, SHORT_BACKOFF_S), long_s):
             run.clock.leap(backoff_s)
             self.backoffs_s.append(backoff_s)
             if self._fails_again(failures, run.traits.settle_s):
@@ -175,8 +195,15 @@ class _Observer:
         report = reached.report
         if reached.is_doomed:
             self._start_times.append(self._run.clock.poll())
-        # A check can pause only the first worker.
-        if report.kind is not WorkerFailpointKind.STATEMENT or self._worker is not self._first_worker:
+            self.longest_backoffs_s.append(max(self.backoffs_s, default=0))
+        if self._worker is not self._first_worker:  # a check can pause only the first worker
+            return
+        if reached.is_doomed:
+            start = HandlerFailpoint(
+                reached.name, reached.failures, follows_write=True, earlier_backoffs_s=tuple(self.backoffs_s)
+            )
+            self.starts.append(start)
+        if report.kind is not WorkerFailpointKind.STATEMENT:
             return
         recorded = [failpoint for failpoint in self.failpoints if failpoint.failures == reached.failures]
         is_new = Code.of(report) not in self._known_code and len(recorded) < MAX_FAILPOINTS

@@ -52,6 +52,10 @@ class WorkerTraits:
     """How long a new worker takes to start and to complete ``FEW_JOBS``."""
     pending_words: frozenset[StoredWord] = frozenset()
     """The words that are stored only while a job is unfinished."""
+    job_tables: frozenset[str] = frozenset()
+    """See ``tables_of_jobs``."""
+    keeps_results: bool = False
+    """Whether the worker stores a row about a job after its effect, as by setting its status to "done"."""
 
     @property
     def has_long_jobs(self) -> bool:
@@ -181,7 +185,9 @@ class WorkerRun:
         """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
         job_s = 0 if event is WorkerEvent.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
         backoffs_s = self.failing.earlier_backoffs_s if self.failing else ()
-        worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s, backoffs_s)
+        retries_s = (self.failing.times - 1) * self.traits.settle_s if self.failing else 0
+        timeout_s = self.traits.usual_s + retries_s + RECOVERY_S
+        worker = self.deployment.start_paused(failpoint, timeout_s, job_s, backoffs_s)
         if worker is None:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
         if not event.applies_to(worker.failpoint.report, has_server=self.target.has_server):

@@ -21,7 +21,7 @@ from fencepost.gate.reproducer.fault_writer import Tool
 from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import ALWAYS
 from fencepost.gate.workers.findings import (
@@ -32,6 +32,7 @@ from fencepost.gate.workers.findings import (
     JobLost,
     JobNotReleased,
     Leftover,
+    ResultDropped,
     ResultOverwritten,
     SlowShutdown,
     WorkerCrashed,
@@ -78,8 +79,12 @@ INJECTORS: dict[WorkerEvent, Tool] = {
     WorkerEvent.KILLED: worker_events.kill_worker,
     WorkerEvent.STOPPED: worker_events.stop_worker,
     WorkerEvent.LIMITED: worker_events.exceed_time_limit,
-    WorkerEvent.HELD_UP: worker_events.pause_worker,
     WorkerEvent.UNANSWERED: worker_events.lose_statement_result,
+}
+PAUSES: dict[Pause, Tool] = {
+    Pause.BRIEF: worker_events.pause_briefly,
+    Pause.UNTIL_TAKEOVER: worker_events.pause_until_takeover,
+    Pause.UNTIL_SETTLED: worker_events.pause_worker,
 }
 SERVER_SETUPS = {ServerKind.POSTGRES: worker_script.use_empty_postgres, ServerKind.REDIS: worker_script.use_empty_redis}
 
@@ -183,10 +188,14 @@ def _steps(
         return steps, [worker_events.outlast_lease]
     if isinstance(evidence.problem, EarlyRetry):
         return [*steps, "pause_briefly(deployment, worker)"], [worker_events.pause_briefly]
-    tools = [worker_events.pause_briefly if fault.is_brief else INJECTORS[fault.event]]
+    tools = [_injector(fault)]
     if workers == AFTER_FINAL_KILL:
         tools.append(worker_events.kill_worker)
     return [*steps, *_steps_with_fault(config, fault, evidence, workers)], tools
+
+
+def _injector(fault: WorkerFault) -> Tool:
+    return PAUSES[fault.pause] if fault.event is WorkerEvent.HELD_UP else INJECTORS[fault.event]
 
 
 def _steps_with_backlog(
@@ -255,8 +264,10 @@ def _steps_with_fault(config: WorkerConfig, fault: WorkerFault, evidence: Worker
         injection = [f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"]
     elif fault.is_brief:
         injection = ["pause_briefly(deployment, worker)", "deployment.settle()"]
+    elif isinstance(evidence.problem, ResultDropped):
+        injection = [f"pause_until_takeover(deployment, worker, lease_s={lease}, up_to={evidence.problem.failpoint!r})"]
     else:
-        injection = [f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"]
+        injection = [f"{_injector(fault).__name__}(deployment, worker, lease_s={lease})"]
     steps = ["# This also starts the next worker.", *injection, *_backoff(evidence)]
     if workers >= SECOND_SUCCESSOR:
         steps.append(f"deployment.start_successor(delay_s={lease})")
@@ -292,7 +303,7 @@ def _symptom(evidence: WorkerEvidence, workers: int) -> symptoms.Indicator:
 def _condition(evidence: WorkerEvidence, symptom: symptoms.Indicator) -> str:
     """Return the expression for whether the run has shown the bug. It is None if only the storage would tell."""
     match evidence.problem:
-        case ResultOverwritten(is_failure=True):  # a finished job that runs again must have been reopened
+        case ResultOverwritten(is_harmful=True):  # a finished job that runs again must have been reopened
             return f"{symptom.condition()} or None"
         case ResultOverwritten() | Leftover():
             return "None"

@@ -8,7 +8,7 @@ import signal
 
 from fencepost.deployment.controller import PausedWorker
 from fencepost.gate.workers.findings import ResultOverwritten
-from fencepost.gate.workers.pending import Rows, rows_naming, words_in
+from fencepost.gate.workers.pending import Rows, rows_naming, words_in, words_to_show
 from fencepost.gate.workers.records import Overwrote
 from fencepost.gate.workers.run import QUIET_S, WorkerRun
 from fencepost.program.worker_events import wake_worker
@@ -76,8 +76,8 @@ class _Watch:
             self.overwritten = ResultOverwritten(
                 job,
                 lost_words=tuple(sorted(stored.word for stored in lost_words)),
-                new_words=tuple(sorted(stored.word for stored in new_words & run.traits.pending_words or new_words)),
-                is_failure=run.failing is not None and run.failing.job == job,
+                new_words=words_to_show(new_words, run.traits.pending_words),
+                is_harmful=run.failing is not None and run.failing.job == job,
             )
             run.deployment.history.append(Overwrote(run.deployment.index_of(self._worker.process), job))
             return

@@ -77,6 +77,9 @@ def _steps_to_show(history: History, jobs: Sequence[str], job: str | None, struc
     shown = {*key_steps, *history.statements_after_fault(), *_failures_and_reactions(history)}
     if (overwrite := history.overwriting_statement()) is not None:
         shown.add(overwrite)
+        for position, step in history.steps.items():
+            if position > overwrite and (step.kind, step.subject) == (WorkerFailpointKind.JOB_DONE, job):
+                shown.update(history.statements_after(position)[:1])  # the acknowledgment that comes too late
     shown.update(statement for position in key_steps for statement in history.statements_before(position))
     shown.update(
         position
@@ -139,8 +142,11 @@ class _Writer:
         self._entries: list[Entry] = []  # until the columns are known, an actor is a ``Record.worker``
         self._history = history
         self._started_jobs: set[tuple[int, str]] = set()  # the starts that are shown, by worker and job
-        first, *between, last = jobs
-        self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
+        match jobs:
+            case [job]:
+                self.add_remark(f"job {job!r} is enqueued")
+            case [first, *between, last]:
+                self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
 
     def timeline(self) -> Timeline:
         actors = {entry.actor for entry in self._entries}
@@ -191,7 +197,7 @@ class _Writer:
             case OrphansKilled(worker) | Disconnected(worker) | Prolonged(worker):
                 self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
             case Overwrote(worker, job):
-                self.add(Role.NOTE, f"the stored result of job {job!r} has changed", worker)
+                self.add(Role.NOTE, f"the stored state of job {job!r} has changed", worker)
             case ThreadDied(worker, error_type, stack):
                 self.add(Role.CALL, f"a thread dies of {error_type}", worker, innermost(stack))
             case Exited(worker, status) if self._is_notable(record):

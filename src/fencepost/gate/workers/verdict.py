@@ -13,7 +13,7 @@ from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, WorkerBaseline
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import TOGETHER, WorkerEvent
+from fencepost.gate.workers.events import TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
@@ -31,6 +31,7 @@ from fencepost.gate.workers.history import History
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.stale_writes import pause_and_watch
 from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
+from fencepost.gate.workers.takeover import MAX_STALE_WRITES, Takeover
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
 from fencepost.storage.busy import is_busy_message
@@ -48,25 +49,29 @@ def check_event(
     part: str,
     failing: Failing | None = None,
     *,
-    brief: bool = False,
+    pause: Pause = Pause.UNTIL_SETTLED,
 ) -> WorkerEvidence | None:
     """Inject the event at the failpoint named ``part``. Return the evidence for a problem, or None if there is none.
 
-    ``directory`` is an unused scratch directory. With ``brief``, a pause ends before any lease. Raise ``Unsupported``
-    if there can be no verdict.
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
     if part == UNSEEN_STORAGE:
         raise Unsupported(messages.DRIVER_NOT_SEEN)
     guarantee = target.config.guarantees[event]
     follows_fetch = event is WorkerEvent.HELD_UP and part in baseline.fetches
+    jobs = (baseline.first_job,) if pause is Pause.UNTIL_TAKEOVER else FEW_JOBS
 
-    def check(directory: Path, *, looks_for_stall: bool) -> WorkerEvidence | None:
-        with start_run(target, directory, FEW_JOBS, guarantee, baseline.traits) as run:
+    def check(scratch: Path, *, looks_for_stall: bool, stale_writes: int = 1) -> WorkerEvidence | None:
+        with start_run(target, scratch, jobs, guarantee, baseline.traits) as run:
             if failing:
                 run.fail(failing)
             worker = run.start_paused(event, part)
-            fault = WorkerFault(event, worker.failpoint, is_brief=brief, follows_fetch=follows_fetch)
-            return _EventCheck(run, fault, worker, looks_for_stall=looks_for_stall).run()
+            fault = WorkerFault(event, worker.failpoint, pause=pause, follows_fetch=follows_fetch)
+            takeover = Takeover(run, stale_writes)
+            evidence = _EventCheck(run, fault, worker, takeover, looks_for_stall=looks_for_stall).run()
+        if evidence is None and takeover.has_used_all_writes and stale_writes < MAX_STALE_WRITES:
+            return check(new_directory(directory), looks_for_stall=looks_for_stall, stale_writes=stale_writes + 1)
+        return evidence
 
     evidence = check(directory, looks_for_stall=True)
     if evidence and isinstance(evidence.problem, WorkerStalled) and _stalls_anyway(target, baseline, directory):
@@ -149,10 +154,13 @@ def _crash_of(run: WorkerRun, worker: psutil.Popen) -> WorkerCrashed | None:
 class _EventCheck:
     """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
 
-    def __init__(self, run: WorkerRun, fault: WorkerFault, worker: PausedWorker, *, looks_for_stall: bool) -> None:
+    def __init__(
+        self, run: WorkerRun, fault: WorkerFault, worker: PausedWorker, takeover: Takeover, *, looks_for_stall: bool
+    ) -> None:
         self._run = run
         self._fault = fault
         self._worker = worker
+        self._takeover = takeover
         self._config = run.target.config
         self._delay: SlowShutdown | JobNotReleased | JobForgotten | None = None
         self._loss: JobLost | None = None
@@ -200,10 +208,17 @@ class _EventCheck:
 
     def _pause(self) -> None:
         """Suspend the worker while another one runs. It must not act on what it knew before."""
+        match self._fault.pause:
+            case Pause.BRIEF:
+                self._pause_briefly()
+            case Pause.UNTIL_TAKEOVER:
+                self._stale_action = self._takeover.resume(self._worker)
+                self._run.deployment.settle()
+            case Pause.UNTIL_SETTLED:
+                self._stale_action = pause_and_watch(self._run, self._worker)
+
+    def _pause_briefly(self) -> None:
         run = self._run
-        if not self._fault.is_brief:
-            self._stale_action = pause_and_watch(run, self._worker)
-            return
         worker_events.pause_briefly(run.deployment, self._worker, run.traits.settle_s)
         run.deployment.wait(worker_events.BRIEF_S)
         if run.failing:

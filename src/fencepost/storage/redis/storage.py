@@ -27,7 +27,14 @@ from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRe
 from fencepost.storage.redis.faults import connection_faults
 from fencepost.storage.redis.interceptor import RedisInterceptor, WatchedServer
 from fencepost.storage.redis.own_server import OwnRedisServer
-from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, part_of, read_snapshot, restore_commands
+from fencepost.storage.redis.snapshots import (
+    NEVER,
+    RedisSnapshot,
+    part_of,
+    read_lasting_items,
+    read_snapshot,
+    restore_commands,
+)
 from fencepost.storage.redis.traffic import TrafficMeter
 from fencepost.storage.resources import Resources
 from fencepost.storage.sqlite.backend import scheduled_sqlite
@@ -153,7 +160,7 @@ class Redis(ServerStorage[RedisSnapshot]):
         return snapshot
 
     def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
-        """Return each key as a table with one row."""
+        """Return each key as a table, with a row for its dump. A key that lasts also has one for each item of text."""
         rows = set()
         for keys in self.snapshot(directory).values():
             for key in keys:
@@ -162,6 +169,9 @@ class Redis(ServerStorage[RedisSnapshot]):
                 # a word.
                 word = "data" if key.expires_at_ms == NEVER else ""
                 rows.add((key.name.decode("latin1"), f"{word} 0{key.dump.hex()}"))
+        for name, item in read_lasting_items(self._server.admin, int(self._server.url.database)):
+            with contextlib.suppress(UnicodeDecodeError):
+                rows.add((name.decode("latin1"), item.decode()))
         return rows
 
     def keep_imported(self, directory: Path) -> None:
