@@ -12,6 +12,6 @@ pytestmark = pytest.mark.unit
 
 
 def test_a_listing_of_the_directory_is_the_list_of_techniques():
-    target = SimpleNamespace(model=None)  # neither an exercise nor a lock
+    target = SimpleNamespace(model=None, recovered_parts=())  # neither an exercise nor a lock
     listing = {module.name for module in pkgutil.iter_modules(techniques.__path__)}
     assert listing - {"base"} == {technique.name for technique in techniques_for(target)}

@@ -29,6 +29,7 @@ RELEASED_TOOLS = {
         automatic_commits before_statement disconnected killed statements unanswered watch_statements while_written
     """,
     "fencepost.program.power_loss": "integrity_check restore_files unpacked",
+    "fencepost.program.recovery": "as_if_already_open",
     "fencepost.program.shared_connections": "forks_share_connection",
     "fencepost.program.sqlalchemy_engines": "warm_up_engines",
     "fencepost.program.sqlite": "during_write statements",
@@ -39,7 +40,7 @@ RELEASED_TOOLS = {
     """,
     "fencepost.program.worker_events": """
         exceed_time_limit kill_worker lose_statement_result outlast_lease pause_briefly pause_worker stop_worker
-        takes_new_job
+        takes_new_job pause_until_takeover
     """,
     "fencepost.program.worker_proxy": "failpoints_in_postgres",
     "fencepost.program.worker_script": "conclude enqueue_or_exit scratch_deployment use_empty_postgres use_empty_redis",

@@ -113,7 +113,7 @@ class Campaign:
                 arguments=self._options.policy.arguments,
                 technique_summary=self._techniques[check.technique].summary,
             )
-            self._outcomes.append(self._acceptance.judge(outcome, self._options.file))
+            self._outcomes.append(self._acceptance.judge(outcome, self._options.file).unless_contradicted())
 
     def _report(self, *, is_finished: bool) -> Verdict:
         verdict = decide(self._outcomes, is_finished=is_finished, strict=False)

@@ -41,6 +41,8 @@ class Kind(StrEnum):
     """A call acts on something that it read earlier, although another call has changed it since."""
     INCONSISTENT_READ = "inconsistent-read"
     """A call reads twice, and another call writes in between."""
+    EARLY_RECOVERY = "early-recovery"
+    """``open`` recovers work that another process is still doing."""
     RACE_CONDITION = "race-condition"
     """General: concurrent calls do something that no sequential order of them does."""
 
@@ -92,7 +94,7 @@ class Kind(StrEnum):
     EARLY_RETRY = "early-retry"
     """A job that has failed is started again before its back-off has ended."""
     STALE_WRITE = "stale-write"
-    """A worker whose lease has expired overwrites the result of its successor."""
+    """A worker whose lease has expired overwrites or prevents the result of its successor."""
     SLOW_SHUTDOWN = "slow-shutdown"
     """A worker is still running when the grace period after its stop signal ends."""
     WORKER_STALLED = "worker-stalled"
@@ -205,6 +207,8 @@ class Trigger(Enum):
     NONE = auto()
     CONCURRENCY = auto()
     """Another process, thread or task makes a call at the same time."""
+    SECOND_OPEN = auto()
+    """Another process opens the storage between two calls."""
     LOCK_TIMEOUT = auto()
     """Another connection holds a lock for longer than the call waits."""
     JOB_FAILURE = auto()

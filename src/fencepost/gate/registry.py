@@ -10,11 +10,10 @@ from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.lock_techniques.faults import CancelHolder, ForkHolder, KillHolder
 from fencepost.gate.lock_techniques.races import InterleaveHolders
 from fencepost.gate.lock_techniques.serial import FormerHolders, HolderAnswers
-from fencepost.gate.lock_techniques.untried import Untried
 from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers
-from fencepost.gate.techniques.base import Technique
+from fencepost.gate.techniques.base import Technique, Untried
 from fencepost.gate.techniques.blocked.technique import Blocked
 from fencepost.gate.techniques.cancel.technique import Cancel
 from fencepost.gate.techniques.cancel.with_cancellation import WithCancellation
@@ -55,6 +54,10 @@ def techniques_for(target: Target) -> list[Technique]:
     techniques += [Versions(), WithCancellation(Crowd()), Forks()]
     if isinstance(target.model, LockModel):
         return _for_lock(techniques)
+    if target.recovered_parts:
+        reason = "it opens handles between or during the calls, and open() recovers unfinished work"
+        reopening = (Crowd.name, Versions.name)
+        return [Untried(each, reason) if each.name in reopening else each for each in techniques]
     return techniques
 
 
@@ -63,7 +66,8 @@ def _for_lock(techniques: Iterable[Technique]) -> list[Technique]:
     versions = [HolderAnswers(), FormerHolders(), InterleaveHolders(), CancelHolder(), KillHolder(), ForkHolder()]
     by_name: dict[str, Technique] = {version.name: version for version in versions}
     by_name[Clock.name] = Clock()
-    return [by_name.get(technique.name) or Untried(technique) for technique in techniques]
+    reason = "it cannot check a lock that a handle holds between calls"
+    return [by_name.get(technique.name) or Untried(technique, reason) for technique in techniques]
 
 
 def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:

@@ -154,6 +154,8 @@ class Finding:
     reproduction: Reproduction = Reproduction.NOT_RUN
     reproduction_detail: str = ""
     """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
+    is_contradicted: bool = False
+    """Whether the reproducer has behaved correctly, although it repeats the check exactly."""
     python_path: list[str] = field(default_factory=list)
     """The directories of the project from which the reproducer imports, relative to the working directory."""
     clauses: list[Citation] = field(default_factory=list)
@@ -218,7 +220,7 @@ class Result:
     reproducer: list[str] = field(default_factory=list)
     """The lines of a script that shows the violation or the error."""
     finding: Finding | None = None
-    """Present if the status is ``FAILED``, ``KNOWN`` or ``WARNING``."""
+    """Present if the status is ``FAILED``, ``KNOWN`` or ``WARNING``. An ``ERROR`` may have a contradicted one."""
     output: list[str] = field(default_factory=list)
     """Lines for the user to read although nothing was found, such as the return values of a file without a model."""
     stats: Stats = field(default_factory=Stats)

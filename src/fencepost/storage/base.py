@@ -109,6 +109,10 @@ class Storage(Protocol[SnapshotT]):
         impossible: the caller then closes them and tries again.
         """
 
+    def revert(self, directory: Path, snapshot: SnapshotT) -> None:
+        """Undo the changes since a snapshot was restored. Idle connections stay open, and see the old data again."""
+        self.restore(directory, snapshot, in_use=True)
+
     def create_empty(self, directory: Path) -> None:
         """Create a storage for a reproducer, as a user would provide it: on the real time, and without any data.
 

@@ -17,7 +17,7 @@ from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
 from tests.check_files import COUNTERS, RACY, run_check, run_checks, write_check_file
-from tests.cli.helpers import COMMAND, ROOT
+from tests.cli.helpers import COMMAND, ROOT, gate
 
 pytestmark = pytest.mark.integration
 
@@ -97,6 +97,20 @@ def test_each_kind_of_outcome_is_compared(bug, detail, tmp_path):
     assert verdict_of(broken) == (Reproduction.CONFIRMED, "")
     fixed = check_source(tmp_path, f"{ONE_CALL}def add(shop):\n    if _in_reproducer(): return 1\n    {bug}\n")
     assert verdict_of(fixed) == (Reproduction.NOT_SHOWN, detail)
+    assert fixed.finding.is_contradicted
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("in_reproducer", "status"), [("return 1", 2), ("return 3", 1), ("raise KeyError", 1)])
+def test_a_finding_is_inconclusive_only_if_its_reproducer_behaves_correctly(in_reproducer, status, tmp_path):
+    source = f"{IN_REPRODUCER}{ONE_CALL}def add(shop):\n    if _in_reproducer(): {in_reproducer}\n    return 2\n"
+    check = f"{write_check_file(tmp_path, source)}::replay[1-of-12]"
+    process = gate(tmp_path, check)
+    assert process.returncode == status
+    assert "error[wrong-result]" in process.stdout
+    assert ("note: this is inconclusive" in process.stdout) == (status == 2)
+    if status == 2:
+        assert [gate(tmp_path, check, *options).returncode for options in (["--accept"], [])] == [0, 0]
 
 
 NOTES = """

@@ -22,13 +22,14 @@ from fencepost.gate.diagnosis.power_loss import explain_power_loss, notes_on_pow
 from fencepost.gate.diagnosis.races import explain_race
 from fencepost.gate.diagnosis.refusals import note_on_refusal
 from fencepost.gate.diagnosis.remedies import remedy
+from fencepost.gate.diagnosis.second_open import diagnose_second_open
 from fencepost.gate.diagnosis.symptoms import explain_fork_ending, explain_generally, explain_symptom
 from fencepost.gate.diagnosis.timelines import access_text, timeline_of
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.gate.diagnosis.waits import notes_on_wait
 from fencepost.gate.target.frameworks import uses_web_framework
 from fencepost.gate.target.target import Target
-from fencepost.gate.violations.problems import AfterClockChange, CallHangs, WrongResult
+from fencepost.gate.violations.problems import AfterClockChange, AfterSecondOpen, CallHangs, WrongResult
 from fencepost.gate.violations.violation import LockHolders, Violation
 
 SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
@@ -66,6 +67,8 @@ def as_reported(violation: Violation, target: Target) -> Violation:
 def _diagnose(evidence: TrialEvidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
     if isinstance(evidence.violation.problem, AfterClockChange):
         return diagnose_clock_change(evidence.violation.problem, evidence, counterfactuals, target)
+    if isinstance(evidence.violation.problem, AfterSecondOpen):
+        return diagnose_second_open(evidence, counterfactuals, target)
     conclusion = _conclude(evidence, counterfactuals)
     statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
     locator = Locator(target.module.__file__, statements)

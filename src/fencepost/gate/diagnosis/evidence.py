@@ -16,6 +16,7 @@ from fencepost.gate.violations.faults import Fault
 from fencepost.gate.violations.problems import (
     AfterClockChange,
     AfterPowerLoss,
+    AfterSecondOpen,
     NotLinearizable,
     Problem,
     WrongResult,
@@ -104,7 +105,7 @@ class TrialEvidence:
     def problem(self) -> Problem:
         """The problem, without the wrapper that says that a power loss or a clock change came first."""
         problem = self.violation.problem
-        return problem.problem if isinstance(problem, AfterPowerLoss | AfterClockChange) else problem
+        return problem.problem if isinstance(problem, AfterPowerLoss | AfterClockChange | AfterSecondOpen) else problem
 
     @property
     def power_loss(self) -> AfterPowerLoss | None:

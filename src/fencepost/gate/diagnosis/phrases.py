@@ -16,6 +16,7 @@ _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
     Trigger.LOCK_TIMEOUT: "another client holds a lock that it needs",
     Trigger.JOB_FAILURE: "it raises",
+    Trigger.SECOND_OPEN: "another process opens the storage",
     Trigger.BACKLOG: "it waits for long",
     Trigger.SLOW_JOB: "it takes longer than its lease",
     Trigger.MIXED_VERSIONS: "two versions share the storage",

@@ -15,6 +15,7 @@ from fencepost.gate.violations.faults import ENDINGS
 from fencepost.gate.violations.problems import (
     AfterClockChange,
     AfterPowerLoss,
+    AfterSecondOpen,
     BaselineChanged,
     CallHangs,
     CorruptDatabase,
@@ -86,6 +87,7 @@ def explain_symptom(evidence: TrialEvidence) -> Conclusion | None:  # noqa: C901
             | OpenFailed()
             | AfterPowerLoss()
             | AfterClockChange()
+            | AfterSecondOpen()
         ):
             return None
         case _:

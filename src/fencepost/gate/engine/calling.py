@@ -24,6 +24,8 @@ WRONG_EVENT_LOOP = re.compile(
     re.IGNORECASE,
 )
 
+TIME_BETWEEN_CALLS_S = 0.001  # some libraries order their rows by a timestamp, so no two calls may share one
+
 Tickets = dict[Ticket, object]
 """The objects that calls returned, by the tickets that stand for them in the model."""
 

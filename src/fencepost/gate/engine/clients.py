@@ -11,6 +11,7 @@ from fencepost.base.text import shorten
 from fencepost.gate.engine.calling import raise_if_mistake
 from fencepost.gate.engine.handles import Handles
 from fencepost.gate.engine.loops import EventLoops
+from fencepost.gate.engine.restarts import Restarts
 from fencepost.gate.engine.threads import ClientThreads
 from fencepost.gate.target.direct_state import DirectState, StateReader
 from fencepost.gate.target.frameworks import forget_django_transaction
@@ -41,11 +42,18 @@ class Clients:
     """The numbered users of one storage. Each stands for a process, and opens its handle when it first needs it."""
 
     def __init__(
-        self, target: Target, address: Callable[[], str], handles: Handles, threads: ClientThreads, loops: EventLoops
+        self,
+        target: Target,
+        address: Callable[[], str],
+        handles: Handles,
+        threads: ClientThreads,
+        loops: EventLoops,
+        restarts: Restarts,
     ) -> None:
         self.handles = handles
         self.threads = threads
         self.loops = loops
+        self.restarts = restarts
         self._open_errors = OpenErrors.CONFIG_ERRORS if target.traits.may_have_mistakes else OpenErrors.VIOLATIONS
         self._target = target
         self._address = address
@@ -72,6 +80,13 @@ class Clients:
         except Exception as error:  # noqa: BLE001 - the code under test can raise anything
             raise_if_mistake(self._target, error, uses_event_loop=self.loops.in_use)
             raise self._open_failure(client, error) from None
+
+    def restart(self) -> None:
+        """Close all handles, and let ``open`` recover as it does in a new process."""
+        self.close()
+        self.restarts.note_call()
+        self.open()
+        self.close()
 
     def open_two(self) -> None:
         """Open the first and the second client."""

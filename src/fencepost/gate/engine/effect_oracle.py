@@ -94,6 +94,7 @@ class EffectOracle:
         """The number of trials in which an effect happened, but about which nothing could be concluded."""
         self._model = target.model
         self._clock = target.instruments.clock
+        self._recovers_in_open = bool(target.recovered_parts)
         self._effects = effects
         self._rules = effects.new_rules()
         self._clients = clients
@@ -184,6 +185,9 @@ class EffectOracle:
         if outcome.never_opened:
             self._snapshots.restore(NEVER_OPENED)
         self._clock.advance(shift_s)
+        if self._recovers_in_open:
+            for _call, client in calls:
+                self._clients.open(client)  # after the first call, that would be a restart
         operations = []
         for call, client in calls:
             if self._call_log.has_tickets_for(call):

@@ -53,13 +53,19 @@ class LocalHandles:
     """Handles in this process. ``address`` returns the path or URL to open."""
 
     def __init__(
-        self, target: Target, address: Callable[[], str], loops: EventLoops, activity: ActivityMonitor
+        self,
+        target: Target,
+        address: Callable[[], str],
+        loops: EventLoops,
+        activity: ActivityMonitor,
+        on_opened: Callable[[], None] = lambda: None,
     ) -> None:
         self.are_reused = False
         self._target = target
         self._address = address
         self._loops = loops
         self._activity = activity
+        self._on_opened = on_opened
         self._handles: dict[int, object] = {}
         self._owner_pid = os.getpid()  # differs from the current pid in a fork that has not used them yet
         self._has_opened = False
@@ -94,6 +100,7 @@ class LocalHandles:
                 handle = self._loops.resolve(handle)
         record(Milestone.OPENED)
         self._handles[client] = handle
+        self._on_opened()
 
         if not self._has_opened:  # a mistake in the check file shows the first time
             self._has_opened = True

@@ -6,8 +6,10 @@ from functools import partial
 
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.call_log import CallLog
+from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.hangs import heartbeat
+from fencepost.gate.engine.restarts import RESTART
 from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import CancelledCall
@@ -15,8 +17,6 @@ from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.storage.interception.failpoints import begin_call
 from fencepost.storage.interception.tracing import Recording
-
-TIME_BETWEEN_CALLS_S = 0.001  # some libraries order their rows by a timestamp, so no two calls may share one
 
 
 class Invoker:
@@ -34,12 +34,17 @@ class Invoker:
 
     def call(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call in the thread of the client. To have the trace of a call that may not return, pass one."""
+        if call == RESTART:
+            self._clients.restart()
+            return Operation(call, None, client)
+        if call.function == WAIT and self._target.recovered_parts:
+            self._clients.open(client)  # after the wait, that would be a restart
         return self._clients.threads.run(client, partial(self.call_in_this_thread, call, client, trace))
 
     def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call. The calling thread must be that of the client."""
         heartbeat()
-        if not self._target.traits.has_plain_calls:
+        if not (self._target.traits.has_plain_calls or isinstance(call, CancelledCall)):  # a task does this itself
             self._clock.advance(TIME_BETWEEN_CALLS_S)
         if call.function == WAIT:
             with Recording(trace) if trace else nullcontext():  # a trace tells when the time passed within a race
@@ -51,6 +56,7 @@ class Invoker:
             return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)
         with self._call_log.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
             result = self._clients.handles.call(call, client, self._call_log.tickets)
+        self._clients.restarts.note_call()
         return Operation(call, result, client, trace=trace)
 
     def _wait(self, seconds: float) -> None:

@@ -58,8 +58,11 @@ class Observer:
         if self._reuse.is_active:
             return self.observe_now(probes)
         self._clients.close()
+        self._clients.restarts.note_call()
         if not self._target.observer:
             return self.observe_now(probes)
+        if self._target.recovered_parts:
+            self._clients.restart()
         with closing(self._clients):  # ``observe`` may have needed an event loop
             return self.observe_now(probes)
 

@@ -16,6 +16,7 @@ from fencepost.gate.engine.handles import Handles, LocalHandles
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.engine.observer import Observer
+from fencepost.gate.engine.restarts import Restarts
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.engine.snapshots import NEVER_OPENED, Prefix, Snapshots
 from fencepost.gate.engine.tasks import TaskRunner
@@ -62,20 +63,24 @@ class Session:
         self.activity = activity
         self.layout = layout
         self.call_log = CallLog()
+        self.restarts = Restarts(target, self.directory)
         self.trials = 0
         """How often this process has gone to the start of a scenario."""
 
         loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False
         if handles is None:
-            handles = LocalHandles(target, self.address, loops, activity)
+            handles = LocalHandles(target, self.address, loops, activity, self.restarts.note_opened)
             # A thread keeps the clients apart if a library has per-thread state. One shared handle, or handles without
             # any state, need none.
             needs_threads = not (target.options.single_client or target.traits.has_stateless_handles)
-        self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
+        self.clients = Clients(
+            target, self.address, handles, ClientThreads(enabled=needs_threads), loops, self.restarts
+        )
         self.tasks = TaskRunner(target, self.clients, self.call_log, activity)
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.call_log)
-        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.single_client)
+        needs_new_handles = target.options.single_client or bool(target.recovered_parts)
+        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not needs_new_handles)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.call_log)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.call_log)
         self.effect_oracle: EffectOracle | None = None

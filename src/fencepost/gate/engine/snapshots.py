@@ -114,6 +114,7 @@ class Snapshots:
         for path in self._temporary_files() - self._kept_temporary_files:
             if os.path.isfile(path):  # left by an earlier trial; a lock file would block this one
                 os.unlink(path)
+        self._clients.restarts.note_restored(snapshot.content if snapshot.operations else None)
         self._call_log.tickets = dict(snapshot.tickets)
         self._call_log.completed = list(snapshot.operations)
         self._call_log.aborted.clear()

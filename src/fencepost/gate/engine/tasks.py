@@ -17,7 +17,7 @@ from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace, InjectedFault, Milestone
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.call_log import CallLog
-from fencepost.gate.engine.calling import error_result, model_result, start_call
+from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S, error_result, model_result, start_call
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
@@ -153,6 +153,7 @@ class TaskRunner:
     ) -> Operation:
         tickets = self._call_log.tickets
         unrelated = sys.exception()
+        self._target.instruments.clock.advance(TIME_BETWEEN_CALLS_S)
         begin_call()
         recording.start()
         try:

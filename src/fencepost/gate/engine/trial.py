@@ -11,6 +11,7 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.effect_oracle import AcceptedTrial
 from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, WaitCheckpoint, final_wait
 from fencepost.gate.engine.probes import Probes
+from fencepost.gate.engine.restarts import RESTART
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
 from fencepost.gate.results import StateRow
@@ -58,6 +59,7 @@ class Trial:
         self._start = start
         self._scenario = scenario
         self._never_opened = never_opened
+        self._restarts = session.restarts.count
         self._checkpoint: WaitCheckpoint | None = None
         self._untraced_before = session.target.instruments.sqlite.untraced_count
 
@@ -116,6 +118,7 @@ class Trial:
         self._advance([replace(operation, result=INDETERMINATE) for operation in operations_in([step])])
 
     def _advance(self, operations: Sequence[Operation]) -> None:
+        self._allow_for_restart()
         timed = overlapping(operations, start=next_time(self._history))
         self._history += timed
         states_before = self.states
@@ -124,6 +127,15 @@ class Trial:
             self.states = set()
         elif not self.states:
             raise self.violation(self._explain(operations, states_before))
+
+    def _allow_for_restart(self) -> None:
+        """Add the states after a recovery, if a handle has been opened since the last step."""
+        restarts = self.session.restarts
+        restarts.note_call()  # it may have been made in a fork
+        if restarts.count > self._restarts:
+            self._restarts = restarts.count
+            recovered = {after for state in self.states for after, _ in steps(self.model, state, RESTART)}
+            self.states = self.states | recovered
 
     def _explain(self, operations: Sequence[Operation], states: Iterable[object]) -> Problem:
         if len(operations) > 1:

@@ -66,7 +66,7 @@ class Baseline:
 
     def __init__(self, target: Target, resources: Resources) -> None:
         self._target = target
-        self._resources = resources
+        self.resources = resources
         self._processes: list[Fork] = []
 
     def step(self, prefix: Prefix) -> BaselineStep:
@@ -122,7 +122,7 @@ class Baseline:
         offsets_s = CLOCK_OFFSETS_AFTER_SETUP_S if self._target.setup else CLOCK_OFFSETS_S
         self._processes = [Fork(partial(serve, self._target, offset_s)) for offset_s in offsets_s]
         for process in self._processes:
-            self._resources.keep_between_checks(process.pid)
+            self.resources.keep_between_checks(process.pid)
 
     def _ask(self, query: Query) -> list[Any]:
         """Return the result of each process. Raise ``ConfigError`` if a call hangs or exits the process."""

@@ -154,9 +154,7 @@ class _Responder:
             except Unsupported:
                 return None
         session.snapshots.restore(replace(snapshot, content=content, tickets=tickets))
-        if session.target.observer:
-            return normalize(session.observer.observe_final())
-        return tuple(probe.result for probe in query.probes.make(session.invoker, session.call_log))
+        return session.observer.observe_final(query.probes)
 
     def _outcome(self, prefix: Prefix) -> PrefixOutcome:
         session = self._session

@@ -54,6 +54,7 @@ from functools import cached_property
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.probes import NOT_CALLED, ProbedModel, Probes
+from fencepost.gate.engine.restarts import RESTART
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.gate.inference.baseline import Baseline
 from fencepost.gate.inference.behaviors import BehaviorSearch, behavior_of
@@ -68,6 +69,7 @@ from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ti
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
 from fencepost.model.generated import Places, generated_places
+from fencepost.storage.parts import Part
 from fencepost.storage.resources import Resources
 
 
@@ -185,6 +187,16 @@ class InferredModel(ProbedModel):
             name: declared_results(self._target.function(name).function) + idle_results(calls[name])
             for name in self._operations.names
         }
+
+    def recovered_parts(self) -> list[Part]:
+        """Return the data that ``open`` changes after some calls, but not in a storage without any."""
+        always = self.baseline.step((RESTART,)).imprint.changes
+        for state in self.machine.tickets:
+            imprint = self.baseline.step((*state, RESTART)).imprint
+            changed = imprint.changed_data or sorted(imprint.changes)  # a job may be an empty file
+            if parts := [part for part in changed if part not in always]:
+                return parts
+        return []
 
     def require_useful_calls(self) -> None:
         """Raise ``ConfigError`` if the exploration shows that checks would pass without trying anything."""

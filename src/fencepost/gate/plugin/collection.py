@@ -45,17 +45,19 @@ class TargetFile(pytest.File):
         self._exercise = settings.exercises.get(str(self.path))
         self._idle_runners: list[Runner] = []
         self._techniques: dict[str, TechniqueInfo] = {}
+        self._is_known_to_repeat = False
         self._load_error: ConfigError | None = None
 
     def load(self) -> None:
         """Start the first runner, which knows the checks of the file. Call this before ``collect``."""
         try:
-            runner = self._start_runner(is_first=True)
+            runner = self._start_runner()
         except ConfigError as error:
             self._load_error = error
         else:
             self._idle_runners.append(runner)
             self._techniques = runner.techniques
+            self._is_known_to_repeat = not runner.recovers_in_open
 
     def collect(self) -> Iterator["CheckItem"]:
         if self._load_error:
@@ -102,17 +104,17 @@ class TargetFile(pytest.File):
         summary = technique.summary if technique else ""
         name = known_name(self.path, check.technique, result, self.settings.project)
         outcome = CheckOutcome(test_id, check, result, self.label, arguments, summary, known_name=name)
-        return self.settings.acceptance.judge(outcome, self.path, accept_all=self.settings.accept)
+        return self.settings.acceptance.judge(outcome, self.path, accept_all=self.settings.accept).unless_contradicted()
 
     def _take_runner(self) -> Runner:
         try:
             return self._idle_runners.pop()  # atomic, unlike a test for emptiness followed by a pop
         except IndexError:
-            return self._start_runner(is_first=False)
+            return self._start_runner()
 
-    def _start_runner(self, *, is_first: bool) -> Runner:
+    def _start_runner(self) -> Runner:
         settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
-        settings = replace(settings, exercise=self._exercise, is_known_to_repeat=not is_first)
+        settings = replace(settings, exercise=self._exercise, is_known_to_repeat=self._is_known_to_repeat)
         runner = Runner(self.path, settings, self._context)
         self.config.add_cleanup(runner.close)
         return runner

@@ -44,7 +44,9 @@ def make_test(
         outcome = CheckOutcome(
             f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments
         )
-        _report_to_pytest(acceptance.judge(outcome, file), verbose=pytestconfig.get_verbosity() > 0)
+        _report_to_pytest(
+            acceptance.judge(outcome, file).unless_contradicted(), verbose=pytestconfig.get_verbosity() > 0
+        )
 
     return test
 

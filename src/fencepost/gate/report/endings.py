@@ -85,6 +85,8 @@ def not_repeatable(result: Result, target: Target) -> ConfigError:
     """Return the error for a file without a model whose calls, when they were repeated, had this failure."""
     difference = result.finding.diagnostic.difference if result.finding else None
     remedy = f"; {MISSING_CLOSE_REMEDY}" if target.may_keep_connection else ""
+    if target.recovered_parts:
+        remedy += f"; open() changes {target.recovered_parts[0]}, so try to move that into an operation of its own"
     return ConfigError(
         "the same calls give different results without any fault, so Fencepost cannot infer a model"
         " (the code may be random, keep state in the handle or in a module, or have a bug):"

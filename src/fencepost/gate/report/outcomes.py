@@ -2,13 +2,14 @@
 
 import shlex
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Self
 
 from fencepost.findings.accepted import Key
 from fencepost.findings.kinds import Kind
 from fencepost.gate.reproducer.standalone import standalone
-from fencepost.gate.results import Check, Result
+from fencepost.gate.results import Check, Result, Status
 
 UNJUDGED = "unjudged"
 """The technique name of an outcome that is not a real check, but explains why a whole file has no verdict."""
@@ -66,6 +67,13 @@ class CheckOutcome:
         if not finding or not self.reproducer:
             return []
         return finding.script or standalone(self.result.reproducer)
+
+    def unless_contradicted(self) -> Self:
+        """Make a failure inconclusive if its reproducer contradicts it. An accepted failure stays as it is."""
+        result = self.result
+        if result.status is Status.FAILED and result.finding and result.finding.is_contradicted:
+            return replace(self, result=replace(result, status=Status.ERROR))
+        return self
 
     @property
     def rerun_command(self) -> str:

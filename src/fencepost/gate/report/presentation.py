@@ -20,6 +20,7 @@ from fencepost.gate.results import Finding, Reproduction, Status
 TRIGGER_NAMES = {
     Trigger.NONE: "no fault",
     Trigger.CONCURRENCY: "concurrent calls",
+    Trigger.SECOND_OPEN: "second process",
     Trigger.LOCK_TIMEOUT: "lock timeout",
     Trigger.JOB_FAILURE: "failing job",
     Trigger.BACKLOG: "backlog",
@@ -37,6 +38,10 @@ TRIGGER_NAMES = {
     Trigger.CTRL_C: "Ctrl-C",
     Trigger.POWER_LOSS: "power loss",
 }
+CONTRADICTED = (
+    "this is inconclusive, because the code behaved correctly when the reproducer repeated these steps;"
+    " the code may be random or depend on the real time, or the check may be wrong"
+)
 FIX_SEQUENTIAL_BUG_FIRST = "the code also fails without any fault or concurrency; fix that first, as it may cause this"
 
 
@@ -60,6 +65,8 @@ def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]
     """Return the notes, the violated clauses and the help of a finding."""
     diagnostic = finding.diagnostic
     remarks = [Remark("note", note) for note in diagnostic.notes]
+    if finding.is_contradicted:
+        remarks.append(Remark("note", CONTRADICTED))
     if finding.followed_variant:
         text = f"checked against `MODEL = {finding.followed_variant}`, which the code follows when there are no faults"
         remarks.append(Remark("note", text))
@@ -179,7 +186,7 @@ def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: i
 def _acceptance_lines(outcome: CheckOutcome, width: int | None = None) -> list[Text]:
     """Return how to accept a bug, or a weakness of a framework. The line to copy is never wrapped."""
     finding = outcome.result.finding
-    if outcome.key and outcome.result.status is Status.FAILED:
+    if outcome.key and outcome.result.failed:
         return Remark("accept", f"{outcome.rerun_command} --accept").lines()
     if not (finding and finding.framework and outcome.known_name) or outcome.result.status is Status.KNOWN:
         return []

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.text import shorten
+from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.gate.reproducer.check_file import CheckFile
 from fencepost.gate.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.gate.reproducer.inliner import Expression, as_expression, as_statement
@@ -20,7 +21,9 @@ from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.django_connections import django_connection_of
+from fencepost.program.recovery import as_if_already_open
 from fencepost.storage.base import ReproducerTools
+from fencepost.storage.parts import Part
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
 """The argument that makes the tool ``cancelled`` use a cancel scope of AnyIO instead of ``Task.cancel``."""
@@ -59,7 +62,7 @@ class CallWriter:
     """Writes the calls of one program, and records what they print.
 
     ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
-    ``close`` function. For ``generated_in``, see ``Target``.
+    ``close`` function. For ``generated_in`` and ``recovered_parts``, see ``Target``.
 
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
@@ -73,6 +76,7 @@ class CallWriter:
         is_inferred: bool,
         close_style: CloseStyle,
         generated_in: Callable[[str], Places],
+        recovered_parts: Sequence[Part] = (),
     ) -> None:
         self.check_file = check_file
         self.names = names
@@ -82,19 +86,27 @@ class CallWriter:
         self.values = ValueWriter(check_file.module, check_file.name_of)
         self.outcomes: list[Outcome] = []
         """What the lines so far print or raise, if the code under test behaves as it did in the check."""
+        self.recovers_in_open = bool(recovered_parts)
+        self.can_undo_recovery = {part.container for part in recovered_parts} == {DATABASE_NAME}
+        self.undoes_recovery = False
+        """Whether the handles that are opened now stand for ones that were open all along; see ``Restarts``."""
         self._is_inferred = is_inferred
         self._generated_in = generated_in
         self._close_style = close_style
 
     def open(self, client: int = 0) -> list[str]:
         """Open the handle of a client."""
+        if self.undoes_recovery and self.can_undo_recovery:
+            return [f"with {as_if_already_open.__name__}({self.address}):", *indented([self._opening(client)])]
+        return [self._opening(client)]
+
+    def _opening(self, client: int) -> str:
         opening = as_expression(self.check_file.function("open"), [Expression(self.address)])
-        return [f"{self.names.handle(client)} = {opening}"]
+        return f"{self.names.handle(client)} = {opening}"
 
     def failed_open(self, error: Raised, client: int, display: OutcomeDisplay) -> list[str]:
         """Try to open the handle of a client, and print the exception."""
-        (opening,) = self.open(client)
-        return self._raising(opening, error, display.label("open", "raised"), display)
+        return self._raising(self._opening(client), error, display.label("open", "raised"), display)
 
     def close(self, client: int = 0) -> list[str]:
         """Close the handle of a client. There are no lines if it cannot be closed."""

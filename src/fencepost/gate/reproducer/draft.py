@@ -26,9 +26,16 @@ class Draft:
     restores_files: bool = False
     """Whether the program starts from the files that a power loss has left."""
     depends_on_timing: bool = False
+    adds_recovery: bool = False
+    """Whether the program may run the recovery in ``open`` where the check has undone it."""
     waits_forever: bool = False
     """Whether the check has shown that the call which hangs still does so after a day."""
     sleep_s: float = 0
     """How long the program sleeps, where the check only advanced a virtual clock."""
     import_roots: frozenset[str] = frozenset()
     """The directories from which the check imported its modules."""
+
+    @property
+    def repeats_check_exactly(self) -> bool:
+        """Whether each run of the program should show the bug. Restored files lack their times and hard links."""
+        return not (self.depends_on_timing or self.adds_recovery or self.restores_files)

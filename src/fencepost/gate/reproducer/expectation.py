@@ -119,6 +119,16 @@ class Expectation:
             return f"it {errors[-1]}" if errors else f"it {_ENDINGS[ending]}, whereas the check {_ENDINGS[self.ending]}"
         return None
 
+    def is_contradicted_by(self, outcomes: Sequence[Outcome], ending: Ending) -> bool:
+        """Return whether a run that has a mismatch looks correct, as opposed to going wrong in another way."""
+        if ending is not Ending.FINISHES or Printed(EXPECTED) not in outcomes:
+            return False
+        if any(isinstance(outcome, Thrown) and outcome.label in (ACTUAL, UNCAUGHT) for outcome in outcomes):
+            return False
+        values = [outcome.value for outcome in outcomes if isinstance(outcome, Printed) and outcome.label == ACTUAL]
+        correct = set(map(_mask, self.correct_values)) - set(map(_mask, self.mistakable_values))
+        return not self.correct_values or all(_mask(value) in correct for value in values)
+
     def _matches(self, expected: Outcome, actual: Outcome) -> bool:
         if isinstance(expected, Thrown):
             return isinstance(actual, Thrown) and set(expected.names) <= set(actual.names)

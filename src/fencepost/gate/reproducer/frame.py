@@ -40,6 +40,7 @@ from fencepost.program.effects import stub_effects
 from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.forks import in_a_copy
 from fencepost.program.network import cancelled_unanswered
+from fencepost.program.recovery import as_if_already_open
 from fencepost.program.sqlalchemy_engines import warm_up_engines
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
@@ -60,6 +61,7 @@ _COMMON_TOOLS = (
     at_once,
     other_threads,
     python,
+    as_if_already_open,
 )
 """The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
 
@@ -83,6 +85,7 @@ class Frame:
             is_inferred=target.is_inferred,
             close_style=target.close_style,
             generated_in=target.generated_in,
+            recovered_parts=target.recovered_parts,
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup
@@ -134,6 +137,7 @@ class Frame:
             normalizes=self.target.is_inferred,
             has_fault=any(isinstance(step, FaultEvent) for step in steps),
             depends_on_timing=depends_on_timing,
+            adds_recovery=self.calls.recovers_in_open and not self.calls.can_undo_recovery,
             sleep_s=sleep_s(steps),
             import_roots=import_roots(self.target),
         )

@@ -5,6 +5,7 @@ from itertools import takewhile
 
 from fencepost.base.text import counted, shorten
 from fencepost.drivers.files.data_files import DATABASE_NAME
+from fencepost.findings.traces import Milestone
 from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.expectation import ACTUAL, Ending
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool
@@ -106,6 +107,7 @@ class StepWriter:
         remarks: list[str] = []
         for index, step in enumerate(steps):
             is_last = index == len(steps) - 1
+            self._calls.undoes_recovery = _uses_old_handles(step, steps[:index])
             match step:
                 case Remark(text):
                     remarks.append(self._comment(text))
@@ -121,6 +123,7 @@ class StepWriter:
                 case Operation():
                     lines += self._plain_step(step, remarks, is_last=is_last)
             remarks = []
+        self._calls.undoes_recovery = False
         lines += remarks
         if not operations_in(steps):
             lines[:0] = self._handles.open([0])
@@ -227,6 +230,8 @@ class StepWriter:
             # No call hangs, so it is what the check does after the calls: it closes the handles, and opens a new one.
             announcement = [] if operations_in(steps[-1:]) else self._expectation()
             return [*announcement, *self._handles.close_all(), *self._handles.open([0]), *self._handles.close_all()]
+        if isinstance(symptom, WrongObservation) and self._calls.recovers_in_open:
+            return [*self._handles.close_all(), *self._handles.open([0]), *self._handles.close_all()]
         if isinstance(symptom, WrongObservation) or awaits(lines):
             return self._handles.close_all()
         return []
@@ -242,6 +247,14 @@ def _fails_to_open(operation: Operation, *, is_last: bool) -> bool:
     A call without a result counts only as the last step. An earlier one was ended by a fault.
     """
     return operation.stopped_in_open and (is_last or isinstance(operation.result, Raised))
+
+
+def _uses_old_handles(step: Step, earlier: Sequence[Step]) -> bool:
+    """Return whether the check has made a step on handles that it took to be open before the earlier calls."""
+    if not operations_in(earlier) or ProbesBegin() in earlier:
+        return False
+    events = step.trace.events if isinstance(step, Operation) and step.trace else ()
+    return not any(event.what is Milestone.OPENING for event in events)
 
 
 def _is_pending(step: Step) -> bool:

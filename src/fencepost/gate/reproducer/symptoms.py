@@ -6,6 +6,7 @@ from fencepost.gate.reproducer.expectation import Ending
 from fencepost.gate.violations.problems import (
     AfterClockChange,
     AfterPowerLoss,
+    AfterSecondOpen,
     CallHangs,
     ClockSource,
     CorruptDatabase,
@@ -135,7 +136,7 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return Invisible("it cannot set the clock of the server")
         case AfterPowerLoss(problem=CorruptDatabase(message=message)):
             return FailedIntegrityCheck(message)
-        case AfterPowerLoss(problem=problem) | AfterClockChange(problem=problem):
+        case AfterPowerLoss(problem=problem) | AfterClockChange(problem=problem) | AfterSecondOpen(problem):
             return symptom_of(replace(violation, problem=problem), has_observe=has_observe)
         case _:
             return Invisible("it runs the calls, but does not inspect what they leave behind")

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import cast
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post, post_internal_error
@@ -15,7 +16,7 @@ from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.once_per_process import variables_to_restore
 from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.inference.baseline import Baseline
-from fencepost.gate.inference.inferred import InferredModel
+from fencepost.gate.inference.inferred import InferredModel, with_inferred_model
 from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warnings
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
@@ -69,7 +70,12 @@ class CallSuite(Suite):
             technique.name: TechniqueInfo(technique.summary, technique.profile.runs_in_chaos)
             for technique in techniques
         }
-        return Ready(checks_in_order(techniques, self._target), extra_checks=[], techniques=infos)
+        return Ready(
+            checks_in_order(techniques, self._target),
+            extra_checks=[],
+            techniques=infos,
+            recovers_in_open=bool(self._target.recovered_parts),
+        )
 
     def run(self, check: Check) -> Result:
         technique = self._techniques[check.technique]
@@ -104,12 +110,27 @@ class CallSuite(Suite):
         if isinstance(self._target.model, InferredModel):
             self._use_lock_model_if_needed(self._target.model.baseline)
         if isinstance(self._target.model, InferredModel):
-            self._target.model.require_useful_calls()
-            self._target.model.choose_probes()
+            self._complete_model(self._target.model)
+
+    def _complete_model(self, model: InferredModel) -> None:
+        """Verify an inferred model. If that fails because ``open`` recovers unfinished work, infer another."""
+        try:
+            model.require_useful_calls()
+            model.choose_probes()
             if not self._settings.is_known_to_repeat:
                 self._require_repeatable_results()
-            for warning in unobserved_data_warnings(self._target, self._target.model):
-                post(Topic.UNCHECKED, warning)
+        except ConfigError:
+            parts = [] if self._target.recovered_parts else model.recovered_parts()
+            if not parts:
+                raise
+            model.baseline.stop()
+            self._target = with_inferred_model(replace(self._target, recovered_parts=parts), model.baseline.resources)
+            self._explorations = {(): Exploration(self._target)}
+            _prepare_for_fork(self._explorations[()], Profile(), Check("open", part=""))
+            self._complete_model(cast(InferredModel, self._target.model))
+            return
+        for warning in unobserved_data_warnings(self._target, model):
+            post(Topic.UNCHECKED, warning)
 
     def _require_repeatable_results(self) -> None:
         """Raise ``ConfigError`` unless the calls give the results of the baseline again.

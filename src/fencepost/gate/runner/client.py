@@ -73,6 +73,7 @@ class Runner:
         self.checks = ready.checks
         self.extra_checks = ready.extra_checks
         self.techniques = ready.techniques
+        self.recovers_in_open = ready.recovers_in_open
 
     def __enter__(self) -> Self:
         return self

@@ -45,6 +45,7 @@ class _Verdict:
     detail: str = ""
     self_checking: Sequence[str] = ()
     """As in ``Finding``."""
+    is_contradicted: bool = False
 
 
 class Confirmer:
@@ -118,7 +119,12 @@ def _run_timeout_s(target: Target) -> float:
 def _with_verdict(result: Result, verdict: _Verdict) -> Result:
     if result.finding is None:
         return result
-    finding = replace(result.finding, reproduction=verdict.reproduction, reproduction_detail=verdict.detail)
+    finding = replace(
+        result.finding,
+        reproduction=verdict.reproduction,
+        reproduction_detail=verdict.detail,
+        is_contradicted=verdict.is_contradicted and not result.finding.depends_on_timing,
+    )
     return replace(result, reproducer=list(verdict.code), finding=finding)
 
 
@@ -147,12 +153,16 @@ class _ConfirmationJob(ChildJob[_Verdict]):
         except ConfigError as error:  # for example, no database of the user's Redis server is free
             return _Verdict(code, Reproduction.NOT_RUN, str(error))
 
-        mismatch = draft.expectation.mismatch(*self._execute(code, draft.expectation, url, workspace.scratch))
+        outcomes, ending = self._execute(code, draft.expectation, url, workspace.scratch)
+        mismatch = draft.expectation.mismatch(outcomes, ending)
         if mismatch is None:
             return _Verdict(code, Reproduction.CONFIRMED)
         if draft.depends_on_timing:
             mismatch = f"the bug depends on timing, and in this run {mismatch}"
-        return _Verdict(code, Reproduction.NOT_SHOWN, mismatch)
+        elif draft.adds_recovery:
+            mismatch += "; unlike the check, it lets each open() recover unfinished work"
+        is_contradicted = draft.repeats_check_exactly and draft.expectation.is_contradicted_by(outcomes, ending)
+        return _Verdict(code, Reproduction.NOT_SHOWN, mismatch, is_contradicted=is_contradicted)
 
     def _create_storage(self, scratch: Path) -> str:
         """Return the URL of a new storage, or an empty string for files. The supervisor removes it."""

@@ -18,6 +18,7 @@ from fencepost.model.base import WAIT, Model
 from fencepost.model.generated import Places
 from fencepost.storage.base import Storage
 from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.parts import Part
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -57,6 +58,8 @@ class Target:
     """What the check file lists in ``EFFECTS``, if anything."""
     setup: CompletedSetup | None = None
     """Present once the function with ``@fencepost.setup`` has run."""
+    recovered_parts: Sequence[Part] = ()
+    """The data in which ``open`` recovers unfinished work, if the engine must allow for that; see ``Restarts``."""
     module_state: ModuleState = field(default_factory=ModuleState)
     close_style: CloseStyle = CloseStyle.PLAIN
     """How the last handle was closed, for the reproducer of a file without a ``close`` function."""

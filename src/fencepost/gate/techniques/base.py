@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from fencepost.base.errors import Unsupported
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.results import SHORT, Priority
 from fencepost.gate.target.target import Target
@@ -82,3 +83,21 @@ class ScenarioTechnique(Technique, Protocol):
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         """Inject faults into the call of the scenario. The caller has already entered ``context.session``."""
+
+
+class Untried(Technique):
+    """Stands in for a technique that cannot check a sort of target, so that the verdict names the gap."""
+
+    profile = Profile(injects_faults=False, needs_exploration=False)
+
+    def __init__(self, technique: Technique, reason: str) -> None:
+        self.name = technique.name
+        self.summary = technique.summary
+        self._technique = technique
+        self._reason = reason
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return ["all"] if self._technique.parts(target) else []
+
+    def run(self, context: CheckContext) -> None:  # noqa: ARG002 - the protocol passes it
+        raise Unsupported(self._reason)

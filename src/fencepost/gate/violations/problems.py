@@ -195,6 +195,13 @@ class ClockSource(Enum):
 
 
 @dataclass(frozen=True)
+class AfterSecondOpen:
+    """A call has this result only because its client has opened the storage, while another was still using it."""
+
+    problem: WrongResult
+
+
+@dataclass(frozen=True)
 class AfterClockChange:
     """The calls have this problem only if the clock changes. A ``WrongResult`` without expected ones repeats an id."""
 
@@ -236,6 +243,7 @@ Problem = (
     | SharedConnection
     | AfterPowerLoss
     | AfterClockChange
+    | AfterSecondOpen
     | BaselineChanged
     | CustomProblem
 )

@@ -13,6 +13,7 @@ from random import Random
 from fencepost.base.errors import Unsupported
 from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.program import sqlite as sqlite_tools
+from fencepost.program.recovery import replace_database
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import LockUnavailable, NothingToLock, ReproducerTools, Storage
 from fencepost.storage.files.backend import file_backend
@@ -69,6 +70,18 @@ class FileStorage(Storage[DirectorySnapshot]):
         else:
             restore_directory(directory, snapshot)
             self._file_times.track(directory)
+
+    def revert(self, directory: Path, snapshot: DirectorySnapshot) -> None:
+        """Let SQLite write its own databases, which is slower than ``restore``, but works in WAL mode too."""
+        databases = [name for name, entry in snapshot.items() if entry.content.startswith(sqlite_files.MAGIC)]
+        if not databases:
+            self.restore(directory, snapshot)
+            return
+        with tempfile.TemporaryDirectory() as copy:
+            restore_directory(Path(copy), snapshot)
+            for name in databases:
+                with contextlib.closing(connect_unwatched(f"{copy}/{name}")) as source:
+                    replace_database(f"{directory}/{name}", source)
 
     def create_empty(self, directory: Path) -> None:
         """Do nothing: a reproducer creates a temporary directory for its files."""

@@ -181,6 +181,12 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self.wait_until_idle(directory)
         write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
 
+    def revert(self, directory: Path, snapshot: PostgresSnapshot) -> None:
+        """Rewrite the rows. In a fork, which has no connection yet, ``restore`` would recreate the database."""
+        connection = self._connection(directory)
+        self.databases.require_ours(connection, self.databases.name_for(directory))
+        write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
+
     def create_empty(self, directory: Path) -> None:
         """Create the directory's database, and let the server's clock run."""
         self.databases.create(self.databases.name_for(directory), template=EMPTY_TEMPLATE)

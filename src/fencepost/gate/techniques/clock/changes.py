@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, timezone
 from typing import Self
 
-from fencepost.gate.engine.invoker import TIME_BETWEEN_CALLS_S
+from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.violations.timeline import ClockChange
 
 HOUR_S = 3600

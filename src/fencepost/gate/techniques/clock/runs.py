@@ -10,7 +10,7 @@ import psutil
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.traces import CallTrace
-from fencepost.gate.engine.invoker import TIME_BETWEEN_CALLS_S
+from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Snapshot

@@ -34,6 +34,7 @@ from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.interleave.explorer import Explorer, Limits
 from fencepost.gate.techniques.interleave.races import Race, Races, digest
 from fencepost.gate.techniques.interleave.removed_locks import around_removal
+from fencepost.gate.techniques.interleave.second_open import SECOND_OPEN, check_second_open
 from fencepost.gate.techniques.interleave.tasks import race_tasks
 from fencepost.gate.techniques.interleave.trials import ThreadsDiffer
 from fencepost.model.base import WAIT, Call
@@ -65,11 +66,16 @@ class Interleave(ScenarioTechnique):
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
-        return [] if target.options.single_client else operation_parts(target)
+        if target.options.single_client:
+            return []
+        return [*operation_parts(target), *([SECOND_OPEN] if target.recovered_parts else [])]
 
     def run(self, context: CheckContext) -> None:
         with context.session:
-            _with_explorer(context, _Stages(context).run)
+            if context.part == SECOND_OPEN:
+                check_second_open(context)
+            else:
+                _with_explorer(context, _Stages(context).run)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         if rivals := draw_rivals(context.random, context.target.model, scenario):
