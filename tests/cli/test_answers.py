@@ -87,3 +87,34 @@ def test_objects_with_slots_match_what_an_earlier_release_saved_of_them(tmp_path
     assert result.status is Status.PASSED
     assert "  Wallet(balance=1, owner='ann') after fill(), wallet()" in result.output
     assert run_check(write_check_file(tmp_path, WITH_SLOTS.replace("ann", "bob")), check).status is Status.WARNING
+
+
+WITH_SCALARS = """
+import datetime, decimal, enum, uuid
+from pathlib import Path
+State = enum.StrEnum("State", ["NEW"])
+def open(path): return Path(path)
+def fill(file): file.touch()
+def due(file): return datetime.date(2030, 1, 2), decimal.Decimal(file.exists()), State.NEW
+def made(file): return datetime.datetime.now(), uuid.uuid4()
+"""
+SAVED_WITH_SCALARS = """\
+fill:
+  None                 after fill()
+due:
+  ('datetime.date(2030, 1, 2)', "Decimal('0')", <State.NEW: 'new'>) after due()
+  ('datetime.date(2030, 1, 2)', "Decimal('1')", <State.NEW: 'new'>) after fill(), due()
+made:
+  (some str, UUID(int=some int, is_safe=SafeUUID(_value_=None, _name_='u... after made()
+"""
+
+
+@pytest.mark.slow
+def test_scalars_match_what_release_0_9_saved_of_them(tmp_path):
+    (tmp_path / "mine.answers.txt").write_text(SAVED_WITH_SCALARS)
+    check = Check("answers", "all")
+    result = run_check(write_check_file(tmp_path, WITH_SCALARS), check)
+    assert result.status is Status.PASSED
+    assert "  (2030-01-02, Decimal('1'), State.NEW) after fill(), due()" in result.output
+    assert "  (some datetime, some UUID) after made()" in result.output
+    assert run_check(write_check_file(tmp_path, WITH_SCALARS.replace("2030", "2031")), check).status is Status.WARNING

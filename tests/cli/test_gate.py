@@ -8,6 +8,8 @@ import xml.etree.ElementTree as ET
 import psutil
 import pytest
 
+from fencepost.base.call_sites import EMBEDDED_PACKAGE
+from tests.check_files import RACY, write_check_file
 from tests.cli.helpers import (
     COMMAND,
     INBOX,
@@ -147,6 +149,17 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
     assert "fencepost" not in diagnostic
     assert "sqlite3.connect(" in reproducer
     assert f"psutil {psutil.__version__}" in versions
+
+
+@pytest.mark.slow
+def test_issue_is_short_and_names_a_standalone_reproducer_that_cleans_up(tmp_path):
+    output = gate(tmp_path, f"{write_check_file(tmp_path, RACY)}::interleave[short]", "--issue").stdout
+    issue = output.partition("verdict: invalid\n")[2]
+    assert len(issue.splitlines()) < 130
+    attachment = tmp_path / re.search(r"<!-- Attach (.*) -->", issue)[1]
+    attachment.with_name("fencepost.py").write_text("raise ImportError")
+    assert "actual:   1.0" in run(tmp_path, sys.executable, attachment, TMPDIR=str(tmp_path)).stdout
+    assert list(tmp_path.rglob(EMBEDDED_PACKAGE)) == []
 
 
 @pytest.mark.slow

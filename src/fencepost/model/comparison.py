@@ -1,7 +1,20 @@
 """Comparison of an actual result with the result that a model expects."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
+
+
+@dataclass(frozen=True, slots=True)
+class Scalar:
+    """Stands for an object that a person writes as one value, such as a UUID, a date or a member of an enum."""
+
+    type_name: str
+    text: str
+    spelled_out: object = field(compare=False)
+    """The form that releases up to 0.9 have saved, with all the internals of the object."""
+
+    def __repr__(self) -> str:
+        return self.text
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -11,15 +24,24 @@ class Wildcard:
     type_name: str
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, Wildcard):
-            return other.type_name == self.type_name
-        return type(other).__name__ == self.type_name
+        return type_name_of(other) == self.type_name
 
     def __hash__(self) -> int:
         return hash(self.type_name)
 
     def __repr__(self) -> str:
         return f"some {self.type_name}"
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class AnyScalar(Wildcard):
+    """The wildcard for a ``Scalar``."""
+
+    spelled_out: object
+
+
+def type_name_of(value: object) -> str:
+    return value.type_name if isinstance(value, Scalar | Wildcard) else type(value).__name__
 
 
 def same_result(actual: Any, expected: Any) -> bool:

@@ -6,7 +6,7 @@ items of a list have the same position.
 
 from collections.abc import Callable, Collection, Iterable
 
-from fencepost.model.comparison import Wildcard
+from fencepost.model.comparison import Wildcard, type_name_of
 from fencepost.model.instances import Instance
 
 Places = tuple[str, ...]
@@ -33,12 +33,12 @@ def masked(result: object, places: Collection[str]) -> object:
     """Return the result with a wildcard at each of these places."""
     if not places:
         return result
-    return _replace_parts(result, lambda place, part: Wildcard(_type_name(part)) if place in places else part)
+    return _replace_parts(result, lambda place, part: Wildcard(type_name_of(part)) if place in places else part)
 
 
 def _replace_parts(value: object, replace: Callable[[str, object], object], position: str = "") -> object:
     """Replace a value, and then each of the parts that it still has."""
-    value = replace(f"{position}: {_type_name(value)}", value)
+    value = replace(f"{position}: {type_name_of(value)}", value)
     if type(value) is dict:
         return {key: _replace_parts(item, replace, f"{position}[{key!r}]") for key, item in value.items()}
     if type(value) is list:
@@ -46,7 +46,3 @@ def _replace_parts(value: object, replace: Callable[[str, object], object], posi
     if type(value) is tuple or type(value) is Instance:
         return type(value)(_replace_parts(item, replace, f"{position}[{index}]") for index, item in enumerate(value))
     return value
-
-
-def _type_name(value: object) -> str:
-    return value.type_name if isinstance(value, Wildcard) else type(value).__name__

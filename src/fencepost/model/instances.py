@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from fencepost.model.comparison import AnyScalar, Scalar
+
 
 class Instance(tuple[Any, ...]):
     """A pair of a class name and a dict of attributes. It compares as that pair, and prints like a dataclass.
@@ -18,15 +20,37 @@ class Instance(tuple[Any, ...]):
         return f"{class_name}({', '.join(f'{name}={value!r}' for name, value in attributes.items())})"
 
 
+def spelled_out(value: Any) -> object:
+    """Return a result as releases 0.7 to 0.9 saved it, which knew no ``Scalar``."""
+    if isinstance(value, Scalar | AnyScalar):
+        return spelled_out(value.spelled_out)
+    if type(value) in (Instance, list, tuple):
+        return type(value)(map(spelled_out, value))
+    if type(value) is dict:
+        return {_spelled_out_key(key): spelled_out(item) for key, item in value.items()}
+    return value
+
+
+def _spelled_out_key(key: object) -> object:
+    """Keep a key such as a UUID, whose earlier form holds a dict. No release could save a result with that key."""
+    earlier = spelled_out(key)
+    try:
+        hash(earlier)
+    except TypeError:
+        return key
+    return earlier
+
+
 def in_earlier_form(value: object, pair: type[tuple[Any, ...]] = Instance) -> object:
-    """Return a result as earlier releases saved it, with this type of tuple for each instance."""
+    """Return a result as releases up to 0.6 saved it, with this type of tuple for each instance."""
+    value = spelled_out(value)
     match value:
         case Instance([_, _, earlier_form]):
             return in_earlier_form(earlier_form, pair)
         case Instance():
             return pair(in_earlier_form(item, pair) for item in value)
         case dict():
-            return {in_earlier_form(key, pair): in_earlier_form(item, pair) for key, item in value.items()}
+            return {key: in_earlier_form(item, pair) for key, item in value.items()}
         case list() | tuple():
             items = [in_earlier_form(item, pair) for item in value]
             return items if isinstance(value, list) else tuple(items)

@@ -1,7 +1,11 @@
 """The results of a target without a model become plain values, and two of them have a common pattern."""
 
+import datetime as dt
+import decimal
+import enum
 import itertools
 import pickle
+import uuid
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -148,3 +152,24 @@ def total(con): return Wallet(con.execute("SELECT total(n) FROM t").fetchone()[0
 """
     result = run_check(write_check_file(tmp_path, RACY + reader), Check("interleave", "add"))
     assert result.status is Status.FAILED
+
+
+State = enum.Enum("State", ["NEW", "DONE"])
+
+
+@pytest.mark.parametrize(
+    ("value", "other", "text"),
+    [
+        (uuid.UUID(int=1), uuid.UUID(int=2), "UUID('00000000-0000-0000-0000-000000000001')"),
+        (dt.date(2030, 1, 2), dt.date(2030, 1, 3), "2030-01-02"),
+        (decimal.Decimal("1.50"), decimal.Decimal("1.5"), "Decimal('1.50')"),
+        (State.NEW, State.DONE, "State.NEW"),
+        (memoryview(b"\x80"), memoryview(b"\x81"), r"b'\x80'"),
+    ],
+)
+def test_a_scalar_is_shown_as_a_person_writes_it(value, other, text):
+    assert repr(normalize({value: [value]})) == f"{{{text}: [{text}]}}"
+    assert normalize(value) != normalize(other)
+    common = generalize(normalize(value), normalize(other))
+    assert repr(common) == f"some {type(value).__name__}"
+    assert [same_result(normalize(each), common) for each in (value, other, text)] == [True, True, False]

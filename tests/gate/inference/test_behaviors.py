@@ -104,6 +104,7 @@ def code(r): return r.get("code")
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))
     with loaded_target(path) as target:

@@ -1,9 +1,14 @@
 """The reproducer that a finding names is short, and its exit status says whether it has shown the bug."""
 
+import ast
 import sys
 
 import pytest
 
+from fencepost.findings.formatting import formatted
+from fencepost.gate.reproducer.draft import Draft
+from fencepost.gate.reproducer.expectation import ACTUAL, Expectation, Printed
+from fencepost.gate.reproducer.self_check import with_self_check
 from tests.cli.helpers import gate, run
 
 pytestmark = pytest.mark.slow
@@ -81,3 +86,26 @@ def test_a_program_that_ends_early_says_that_it_cannot_tell(tmp_path):
 def test_a_hang_is_shown_and_ended(tmp_path):
     file = write_reproducer(tmp_path, WITH_STALE_LOCK, "kill[open]")
     assert conclusion(tmp_path, file) == (1, "This run showed the bug.")
+
+
+@pytest.mark.integration
+@pytest.mark.essential
+@pytest.mark.parametrize(("day", "status"), [(2, 1), (3, 0)])
+def test_a_reproducer_of_release_0_9_still_recognizes_a_date(tmp_path, day, status):
+    (tmp_path / "old.py").write_text(f"""
+import datetime
+from fencepost import confirm_bug
+with confirm_bug(prints=[("actual:  ", "['datetime.date(2030, 1, 2)']")]):
+    print("expected: []")
+    print("actual:  ", repr([datetime.date(2030, 1, {day})]))
+""")
+    process = run(tmp_path, sys.executable, "old.py")
+    assert (process.returncode, process.stderr) == (status, "")
+
+
+def test_a_long_value_is_spread_over_several_lines():
+    value = repr([f"it's job\n{number}" for number in range(50)] + ["x" * 300])
+    draft = Draft(lines=("import os", "", "print()"), expectation=Expectation((Printed(ACTUAL, value),)))
+    lines = formatted(with_self_check(draft.lines, draft))
+    assert max(map(len, lines)) < 120
+    assert value in [node.value for node in ast.walk(ast.parse("\n".join(lines))) if isinstance(node, ast.Constant)]

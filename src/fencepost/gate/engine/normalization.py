@@ -1,26 +1,49 @@
 """Turns the results of a target without a model into plain values that can be compared, printed and pickled."""
 
+import datetime as dt
 import itertools
 import sqlite3
 from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from enum import Enum
+from uuid import UUID
 
 from fencepost.base.values import slots_of
 from fencepost.model.base import Raised
-from fencepost.model.comparison import Wildcard, same_result
-from fencepost.model.instances import Instance
+from fencepost.model.comparison import AnyScalar, Scalar, Wildcard, same_result
+from fencepost.model.instances import Instance, spelled_out
 
 MAX_ITEMS = 1000  # an iterator may be endless
 MAX_DEPTH = 3  # of objects within objects, which may form a cycle
 
 
 def normalize(value: object, depth: int = MAX_DEPTH) -> object:
-    """Return the value as plain values. An iterator becomes a list, and an object an ``Instance``."""
-    if value is None or isinstance(value, bool | int | float | str | bytes | Raised | Instance):
+    """Return the value as plain values. An iterator becomes a list, and an object a ``Scalar`` or an ``Instance``."""
+    plain = _normalize_parts(value, depth)
+    text = _as_scalar(value)
+    return plain if text is None else Scalar(type(value).__name__, text, plain)
+
+
+def _as_scalar(value: object) -> str | None:
+    match value:
+        case Enum() if value.name and not isinstance(value, int):  # a number stays one, as the status of a response
+            return f"{type(value).__name__}.{value.name}"
+        case UUID() | Decimal():
+            return f"{type(value).__name__}('{value}')"
+        case dt.date() | dt.time() | dt.timedelta():
+            return str(value)
+        case bytearray() | memoryview():
+            return repr(bytes(value))
+    return None
+
+
+def _normalize_parts(value: object, depth: int) -> object:
+    if value is None or isinstance(value, bool | int | float | str | bytes | Raised | Instance | Scalar):
         return value
     if isinstance(value, Mapping):
         return {normalize(key, depth): normalize(item, depth) for key, item in value.items()}
     if isinstance(value, set | frozenset):
-        return sorted((normalize(item, depth) for item in value), key=repr)
+        return sorted((normalize(item, depth) for item in value), key=lambda item: repr(spelled_out(item)))
     if isinstance(value, tuple | sqlite3.Row):
         return tuple(normalize(item, depth) for item in value)
     if isinstance(value, list | Iterator):
@@ -81,4 +104,6 @@ def generalize(first: object, second: object) -> object:
             return {key: generalize(value, second[key]) for key, value in first.items()}
     if same_result(first, second):
         return first
+    if isinstance(first, Scalar):
+        return AnyScalar(first.type_name, generalize(spelled_out(first), spelled_out(second)))
     return Wildcard(type(first).__name__)

@@ -19,7 +19,7 @@ from fencepost.gate.violations.timeline import operations_in
 from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL, ClientCall, Script
 from fencepost.model.comparison import same_result
-from fencepost.model.instances import in_earlier_form
+from fencepost.model.instances import in_earlier_form, spelled_out
 
 
 class HolderAnswers(Technique):
@@ -34,8 +34,9 @@ class HolderAnswers(Technique):
         model = model_of(context.target)
         with_pairs: list[str] = []
         with_earlier_slots: list[str] = []
+        without_scalars: list[str] = []
         for operation, calls in model.calls.items():
-            for table in (context.output, with_pairs, with_earlier_slots):
+            for table in (context.output, with_pairs, with_earlier_slots, without_scalars):
                 table.append(f"{operation}:")
             for start, call in product(starts(context.target), calls[:1]):
                 script = (*start.script, ClientCall(call, FIRST_CLIENT))
@@ -43,8 +44,9 @@ class HolderAnswers(Technique):
                 context.output.append(_row(result_text(result), script))
                 with_pairs.append(_row(earlier_result_text(result), script))
                 with_earlier_slots.append(_row(result_text(in_earlier_form(result)), script))
+                without_scalars.append(_row(result_text(spelled_out(result)), script))
                 context.stats[ANSWERS] += 1
-        compare_or_keep(context, lambda: [with_pairs, with_earlier_slots])
+        compare_or_keep(context, lambda: [with_pairs, with_earlier_slots, without_scalars])
 
 
 def _row(result: str, script: Script) -> str:

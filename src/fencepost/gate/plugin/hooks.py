@@ -267,6 +267,7 @@ class GatePlugin:
             earlier_failures=self._failures_not_retried(),
             stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
             update=self._update,
+            prints_issues=settings.print_issues,
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if settings.print_pins:

@@ -8,7 +8,7 @@ from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import WAIT, Raised
 from fencepost.model.explore import Scenario
-from fencepost.model.instances import in_earlier_form
+from fencepost.model.instances import in_earlier_form, spelled_out
 
 MAX_SIMILAR = 2  # two results of one type show the pattern
 MAX_RESULT_WIDTH = 70
@@ -60,14 +60,17 @@ def answer_table(answers: Mapping[str, Sequence[Scenario]]) -> list[str]:
 
 
 def earlier_answer_tables(exploration: Exploration) -> list[list[str]]:
-    """Return the tables that earlier releases may have saved for the same results."""
+    """Return the tables that earlier releases may have saved for the same results, oldest first."""
     explored = _with_earlier_results(_all_scenarios(exploration))
     searched = _with_earlier_results(exploration.searched_scenarios)
     answers = _distinct(explored + searched)
+    scenarios = chain(_all_scenarios(exploration), exploration.searched_scenarios)
+    without_scalars = _distinct(scenario._replace(result=spelled_out(scenario.result)) for scenario in scenarios)
     return [
         _table(_distinct(explored), earlier_result_text),
         _table(answers, earlier_result_text),
         _table(answers, result_text),
+        _table(without_scalars, result_text),
     ]
 
 

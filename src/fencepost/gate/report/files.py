@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.gate.report import page, summary, verdict_json
-from fencepost.gate.report.reproducers import PREFIX
+from fencepost.gate.report.reproducers import PREFIX, STANDALONE_PREFIX
 from fencepost.gate.report.run import Run
 
 
@@ -32,6 +32,8 @@ def write_results(run: Run) -> list[str]:
             (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
     with _noting_failure("the reproducers", failures):
         replace_reproducers(directory, run.reproducers.values(), PREFIX, run.kept_reproducers)
+        if run.prints_issues:
+            replace_reproducers(directory, run.attachments.values(), STANDALONE_PREFIX)
     for evidence in run.evidence.values():
         with _noting_failure("the files of a finding", failures):
             evidence.write()

@@ -7,9 +7,11 @@ from collections.abc import Iterator
 from importlib import metadata
 from pathlib import Path
 
-from fencepost.base.text import markdown_code, markdown_text
+from fencepost.base.text import markdown_code, markdown_text, one_line
 from fencepost.findings import styles
 from fencepost.findings.layout import Remark, diagnostic_lines
+from fencepost.findings.paths import relative_path
+from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.presentation import reproduction_caveat
 from fencepost.gate.report.run import Run
@@ -21,11 +23,11 @@ def issue_lines(run: Run) -> list[str]:
     lines = []
     for group in run.groups:
         if group.finding and group.status is Status.FAILED:
-            lines += _format_issue(group.best, group.finding)
+            lines += _format_issue(group.best, group.finding, run.attachments.get(group))
     return lines
 
 
-def _format_issue(outcome: CheckOutcome, finding: Finding) -> list[str]:
+def _format_issue(outcome: CheckOutcome, finding: Finding, attachment: ReproducerFile | None) -> list[str]:
     """Leave out whatever refers to Fencepost's commands or to the check file, since the reader has neither."""
     diagnostic = finding.diagnostic
     remarks = [Remark("note", note) for note in diagnostic.notes]
@@ -34,8 +36,11 @@ def _format_issue(outcome: CheckOutcome, finding: Finding) -> list[str]:
     description = styles.plain(diagnostic_lines(diagnostic, remarks=remarks))
 
     lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code(description.splitlines(), "text"), ""]
-    if code := outcome.standalone_reproducer:
-        lines += ["To reproduce:", "", *markdown_code(code), ""]
+    if attachment:
+        lines += ["To reproduce:", "", *markdown_code(outcome.result.reproducer), ""]
+        if attachment.code != outcome.result.reproducer:
+            lines += [f"The attached `{attachment.path.name}` is the same script, but runs without Fencepost.", ""]
+            lines += [f"<!-- Attach {one_line(relative_path(attachment.path))} -->", ""]
         if caveat := reproduction_caveat(finding):
             lines += [f"Note: {markdown_text(caveat)}", ""]
     versions = [f"{name} {version}" for name, version in _versions(outcome.path).items()]

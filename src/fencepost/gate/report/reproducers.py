@@ -1,7 +1,7 @@
 """Names the reproducers of a run, and decides which of those of earlier runs stay."""
 
 import json
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -12,6 +12,7 @@ from fencepost.gate.report.keys import key_of
 from fencepost.gate.report.outcomes import CheckOutcome
 
 PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a check file named test_*.py
+STANDALONE_PREFIX = "standalone_"
 
 
 class _Origin(NamedTuple):
@@ -33,6 +34,15 @@ def reproducer_files(groups: Iterable[Group], directory: Path, kept: Collection[
         subject = group.best.path.stem.removeprefix("check_")
         path = free_path(directory, f"{PREFIX}{subject}_{group.finding.diagnostic.kind}", files.values(), kept)
         files[group] = ReproducerFile(path, code, json.dumps(_origin_of(group.best)))
+    return files
+
+
+def standalone_files(reproducers: Mapping[Group, ReproducerFile]) -> dict[Group, ReproducerFile]:
+    """Return a file with the standalone form of each reproducer, to attach to a bug report."""
+    files: dict[Group, ReproducerFile] = {}
+    for group, short in reproducers.items():
+        path = free_path(short.path.parent, STANDALONE_PREFIX + short.path.stem.removeprefix(PREFIX), files.values())
+        files[group] = ReproducerFile(path, group.best.standalone_reproducer)
     return files
 
 

@@ -9,7 +9,7 @@ from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
 from fencepost.gate.report.outcomes import CheckOutcome
-from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files
+from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files, standalone_files
 from fencepost.gate.report.table import Row, tabulate
 from fencepost.gate.results import Check, Verdict
 
@@ -38,6 +38,7 @@ class Run:
     """A line about each accepted finding that the run has looked for in vain."""
     update: str = ""
     """What ``--accept`` has done."""
+    prints_issues: bool = False
 
     @cached_property
     def groups(self) -> list[Group]:
@@ -52,6 +53,11 @@ class Run:
     def reproducers(self) -> dict[Group, ReproducerFile]:
         """The reproducer of each bug that has one."""
         return reproducer_files(self.groups, self.directory, self.kept_reproducers)
+
+    @cached_property
+    def attachments(self) -> dict[Group, ReproducerFile]:
+        """The standalone reproducers that the bug reports of ``--issue`` name."""
+        return standalone_files(self.reproducers)
 
     @cached_property
     def kept_reproducers(self) -> set[Path]:

@@ -57,6 +57,8 @@ class Printed:
     """The ``repr`` of the value, with its generated parts masked."""
     generated: Places = ()
     """In an expectation, the parts of the value that the check ignored, and that must be masked in a run as well."""
+    spelled_out: str = ""
+    """In a run, the value in the form that a reproducer of release 0.9 or earlier expects."""
 
     def __str__(self) -> str:
         return f'printed "{shorten(f"{self.label} {self.value}", OUTCOME_WIDTH)}"'
@@ -134,9 +136,12 @@ class Expectation:
             return isinstance(actual, Thrown) and set(expected.names) <= set(actual.names)
         if isinstance(actual, Thrown):
             return False
-        if actual.value == expected.value:
+        return any(self._is_value_of(expected, value) for value in {actual.value, actual.spelled_out or actual.value})
+
+    def _is_value_of(self, expected: Printed, value: str) -> bool:
+        if value == expected.value:
             return True
-        masked = _mask(actual.value)
+        masked = _mask(value)
         # If the mask also hides the difference from a correct value, an equal mask proves nothing.
         may_be_correct = expected.label == ACTUAL and masked in map(_mask, self.correct_values)
         return masked == _mask(expected.value) and not may_be_correct

@@ -1,6 +1,7 @@
 """Makes a reproducer say whether it has shown its bug, by running its steps within ``fencepost.confirm_bug``."""
 
 import ast
+import re
 from collections.abc import Sequence
 
 from fencepost.drivers.files.data_files import DATABASE_NAME
@@ -11,6 +12,17 @@ from fencepost.gate.reproducer.lines import indented, parse
 
 TOOL = "confirm_bug"
 COMMENT = "# Exit with status 1 if the outcomes are those of the bug."
+VALUE_WIDTH = 80
+
+
+class _Wrapped(str):
+    """A text that is written as several adjacent literals if it is long. The formatter gives each a line."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        pieces = re.findall(rf".{{1,{VALUE_WIDTH}}}(?:\Z|, )|.{{1,{VALUE_WIDTH}}}", self, re.DOTALL)
+        return " ".join(repr(str(piece)) for piece in pieces or [""])
 
 
 def with_self_check(code: Sequence[str], draft: Draft) -> list[str]:
@@ -73,11 +85,11 @@ def _arguments(draft: Draft, expectation: Expectation) -> dict[str, object]:
     values = [outcome.value for outcome in printed if outcome.value]
     file_name = draft.file_name or DATABASE_NAME  # a result may name the file, which was another one in the check
     return {
-        "prints": [(each.label, each.value.replace(DATABASE_NAME, file_name)) for each in printed],
+        "prints": [(each.label, _Wrapped(each.value.replace(DATABASE_NAME, file_name))) for each in printed],
         "raises": [(outcome.label, *outcome.names) for outcome in thrown],
         "hangs": expectation.ending is Ending.HANGS,
         "exits": expectation.ending is Ending.EXITS,
         "generated": {label: list(places) for label, places in expectation.generated_by_label.items()},
         "raw": not draft.normalizes and bool(values),
-        "correct": expectation.mistakable_values,
+        "correct": list(map(_Wrapped, expectation.mistakable_values)),
     }

@@ -1,9 +1,9 @@
 """Turns a short reproducer into a standalone one, which runs where Fencepost is not installed.
 
 A standalone reproducer embeds the text of each module of Fencepost that it imports, directly or not. It writes those
-modules to a temporary directory and imports them from there. So tracebacks show their lines in every version of Python,
-and child processes can import them, too. The copy has its own package name, because the real Fencepost may be in the
-same process: the guard is there while the reproducer of a worker is confirmed.
+modules to a temporary directory, which it deletes when it exits, and imports them from there. So tracebacks show their
+lines in every version of Python, and child processes can import them, too. The copy has its own package name, because
+the real Fencepost may be in the same process: the guard is there while the reproducer of a worker is confirmed.
 
 No ``__init__.py`` is embedded, since that of ``fencepost`` imports much that no tool needs. The directories of the copy
 are namespace packages.
@@ -31,11 +31,13 @@ _IMPORT_OF_FENCEPOST = re.compile(r"^(?P<start> *from )(?P<module>fencepost\.[\w
 _EMBEDDING = """\
 # The modules below are copied from Fencepost, and only inject the fault. You need not read them.
 def unpack_{package}(sources):
-    import importlib.util, os, pathlib, sys, tempfile
+    import atexit, importlib.util, os, pathlib, shutil, sys, tempfile
 
     if importlib.util.find_spec("{package}"):  # the parent process has unpacked the modules
         return
     directory = tempfile.mkdtemp()
+    owner = os.getpid()  # a fork inherits the exit handler
+    atexit.register(lambda: os.getpid() == owner and shutil.rmtree(directory, ignore_errors=True))
     for name, source in sources.items():
         path = pathlib.Path(directory, "{package}", name)
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -22,6 +22,7 @@ from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.model.base import LOCKED
 from fencepost.model.generated import masked
+from fencepost.model.instances import spelled_out
 from fencepost.program import versions
 from fencepost.storage import guard
 from fencepost.storage.busy import is_busy
@@ -63,7 +64,7 @@ def _decode(line: str) -> Outcome:
     fields = json.loads(line)
     if "names" in fields:
         return Thrown(fields["label"], tuple(fields["names"]), fields["message"])
-    return Printed(fields["label"], fields["value"])
+    return Printed(fields["label"], fields["value"], spelled_out=fields["spelled_out"])
 
 
 class Repr(str):
@@ -122,7 +123,8 @@ class Recorder:
         # Normalizing an iterator would run code that does not run for the user, who only prints it.
         if self._recording.normalizes and not isinstance(value, Iterator):
             value = normalize(value)
-        return Printed(label, repr(masked(value, self._recording.generated.get(label, ()))))
+        places = self._recording.generated.get(label, ())
+        return Printed(label, repr(masked(value, places)), spelled_out=repr(masked(spelled_out(value), places)))
 
     def _record(self, outcome: Outcome) -> None:
         os.write(self._log, f"{json.dumps(asdict(outcome))}\n".encode())

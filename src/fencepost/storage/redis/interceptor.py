@@ -136,13 +136,13 @@ def send_unintercepted(connection: socket.socket, data: bytes) -> None:
 def _announce(commands: list[RedisCommand]) -> None:
     announce(Failpoint(FailpointKind.REQUEST, describe_commands(commands)))
     for command in commands:
-        record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="replace") for word in command)))
+        record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="backslashreplace") for word in command)))
 
 
 def describe_commands(commands: list[RedisCommand]) -> str:
     """Return the beginning of a packet, as a report shows it."""
     words = [word[:MAX_FAILPOINT_BYTES] for command in commands for word in command]
-    return b" ".join(words)[:MAX_FAILPOINT_BYTES].decode(errors="replace")
+    return b" ".join(words)[:MAX_FAILPOINT_BYTES].decode(errors="backslashreplace")
 
 
 def _report_to_profiler(packet: Packet) -> None:

@@ -20,6 +20,7 @@ from fencepost.gate.violations.timeline import ClockChange
 from fencepost.model.base import Raised
 from fencepost.model.comparison import Wildcard, same_result
 from fencepost.model.history import in_sequence
+from fencepost.model.instances import spelled_out
 from fencepost.model.linearizability import ANYTHING, final_states
 
 FLOAT_TOLERANCE = 0.01  # for durations, which suffer from rounding and from the running clock of a server
@@ -151,7 +152,7 @@ def _first_deviation(case: Case, run: CaseResult, controls: Controls) -> Deviati
         if not _matches(actual, expected) and not _matches(actual, generalize(second, first)):
             is_comparable = index >= case.position and NOT_CALLED not in (actual, first, second)
             return Deviation(run, index, expected) if is_comparable else None
-        if index >= case.position and isinstance(expected, Wildcard) and type(actual) in (int, str):
+        if index >= case.position and isinstance(expected, Wildcard) and type(spelled_out(actual)) in (int, str):
             repeated = _earlier_occurrence(case, index, run, controls)
             if repeated is not None:
                 return Deviation(run, index, expected, repeats=repeated)
