@@ -132,7 +132,11 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
 
     caveat = ", is_certain=False" if is_inconclusive else ""
-    steps += [*symptom.steps(), f"conclude(is_shown={_condition(evidence, symptom)}{caveat})"]
+    steps += [
+        *symptom.steps(),
+        *_where_to_look(evidence),
+        f"conclude(is_shown={_condition(evidence, symptom)}{caveat})",
+    ]
 
     code = TEMPLATE.format(
         import_signal="import signal\n" if evidence.event is WorkerEvent.STOPPED else "",
@@ -298,6 +302,15 @@ def _symptom(evidence: WorkerEvidence, workers: int) -> symptoms.Indicator:
             return symptoms.MissingJob(None, max_missing=0)
         case _:
             assert_never(evidence.problem)
+
+
+def _where_to_look(evidence: WorkerEvidence) -> list[str]:
+    """Return a line that tells the reader how the storage shows a stale write, which the program does not inspect."""
+    problem = evidence.problem
+    if not (isinstance(problem, ResultOverwritten) and problem.new_words):
+        return []
+    hint = f"look at the stored job: in the check, the first worker wrote {problem.new_words[0]!r} there"
+    return [f"print({hint!r})"]
 
 
 def _condition(evidence: WorkerEvidence, symptom: symptoms.Indicator) -> str:
