@@ -86,11 +86,15 @@ def await_takeover(
     """Suspend the worker at the start of a job. Once a successor starts the same job, suspend and return that one."""
     deployment.signal_worker(worker.process, signal.SIGSTOP)
     label = worker.failpoint.report.label
+
+    def starts_same_job(failpoint: ReachedFailpoint) -> bool:
+        return failpoint.report.label == label
+
     successor = deployment.start_worker(lease_s)
-    start = deployment.run_until(lambda failpoint: failpoint.report.label == label, timeout_s, successor)
+    start = deployment.run_until(starts_same_job, timeout_s, successor)
     if start is None:  # a queue may recover a job in two steps, or after a back-off
         deployment.clock.leap(lease_s)
-        start = deployment.run_until(lambda failpoint: failpoint.report.label == label, timeout_s, successor)
+        start = deployment.run_until(starts_same_job, timeout_s, successor)
     if start is None:
         return None
     deployment.signal_worker(successor, signal.SIGSTOP)

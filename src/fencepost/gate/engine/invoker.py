@@ -44,7 +44,8 @@ class Invoker:
     def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call. The calling thread must be that of the client."""
         heartbeat()
-        if not (self._target.traits.has_plain_calls or isinstance(call, CancelledCall)):  # a task does this itself
+        runs_in_task = isinstance(call, CancelledCall)  # then the ``TaskRunner`` advances the clock
+        if not (self._target.traits.has_plain_calls or runs_in_task):
             self._clock.advance(TIME_BETWEEN_CALLS_S)
         if call.function == WAIT:
             with Recording(trace) if trace else nullcontext():  # a trace tells when the time passed within a race

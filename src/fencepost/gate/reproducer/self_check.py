@@ -21,6 +21,7 @@ class _Wrapped(str):
     __slots__ = ()
 
     def __repr__(self) -> str:
+        # Break after the last comma that fits, or else at the full width.
         pieces = re.findall(rf".{{1,{VALUE_WIDTH}}}(?:\Z|, )|.{{1,{VALUE_WIDTH}}}", self, re.DOTALL)
         return " ".join(repr(str(piece)) for piece in pieces or [""])
 

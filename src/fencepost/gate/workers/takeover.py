@@ -51,7 +51,7 @@ class Takeover:
         return self._writes_left == 0
 
     def resume(self, stale: PausedWorker) -> ResultDropped | None:
-        """Let a successor start the job of the paused worker. Then let the latter end its attempt first."""
+        """Let a successor start the job of the stale worker. Then let the stale worker end its attempt first."""
         run = self._run
         deployment = run.deployment
         delay_s = run.target.config.lease_s + STALE_TURN_S
@@ -76,6 +76,7 @@ class Takeover:
         return _judge(run, self._held, left, writer.failpoint) if is_dropped else None
 
     def _follows_last_write(self, failpoint: ReachedFailpoint) -> bool:
+        """Count the write that precedes a failpoint, if any. Return whether the stale worker must now be paused."""
         self._has_restarted_job |= failpoint.report.kind is WorkerFailpointKind.JOB_START
         rows = _rows(self._run)
         has_touched_job = not self._held <= rows  # any worker may add a row, as to a log

@@ -26,4 +26,5 @@ def check_second_open(context: CheckContext) -> None:
         trial.record_unchecked(operation)
         context.stats[OPENS] += 1
         if not same_result(operation.result, scenario.result):
-            raise replace(trial.violation(AfterSecondOpen(WrongResult(operation, (scenario.result,)))), history=None)
+            problem = AfterSecondOpen(WrongResult(operation, expected=(scenario.result,)))
+            raise replace(trial.violation(problem), history=None)  # the history lacks the last call
