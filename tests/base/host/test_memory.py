@@ -6,6 +6,7 @@ import sys
 import psutil
 import pytest
 
+from fencepost.base.host import usable_cpus
 from fencepost.base.host.memory import allowed_memory, memory_by_session
 
 
@@ -22,11 +23,32 @@ from fencepost.base.host.memory import allowed_memory, memory_by_session
     ],
 )
 def test_the_lowest_limit_applies(membership, files, limit, tmp_path):
+    write_cgroups(membership, files, tmp_path)
+    assert allowed_memory(tmp_path) == (limit or psutil.virtual_memory().total)
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize(
+    ("membership", "files", "cpus"),
+    [
+        ("0::/", {"cpu.max": "150000 100000"}, 2),
+        ("0::/ci/job", {"ci/job/cpu.max": "max 100000", "ci/cpu.max": "10000 100000"}, 1),
+        ("0::/", {"cpu.max": "9900000 100000"}, 64),
+        ("5:cpu,cpuacct:/docker/a", {"cpu/cpu.cfs_quota_us": "300000", "cpu/cpu.cfs_period_us": "100000"}, 3),
+        ("5:cpu,cpuacct:/", {"cpu/cpu.cfs_quota_us": "-1", "cpu/cpu.cfs_period_us": "100000"}, 64),
+    ],
+)
+def test_a_quota_limits_the_cpus(membership, files, cpus, tmp_path, monkeypatch):
+    monkeypatch.setattr("os.sched_getaffinity", lambda _pid: range(64), raising=False)
+    write_cgroups(membership, files, tmp_path)
+    assert usable_cpus(tmp_path) == cpus
+
+
+def write_cgroups(membership, files, tmp_path):
     texts = {f"sys/fs/cgroup/{name}": f"{text}\n" for name, text in files.items()}
     for name, text in {"proc/self/cgroup": membership, **texts}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    assert allowed_memory(tmp_path) == (limit or psutil.virtual_memory().total)
 
 
 @pytest.mark.unit

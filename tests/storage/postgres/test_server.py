@@ -1,6 +1,7 @@
 """Fencepost's own use of a PostgreSQL server."""
 
 import contextlib
+import os
 import select
 from types import SimpleNamespace
 
@@ -10,9 +11,11 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
+from fencepost.storage.postgres import cluster
 from fencepost.storage.postgres.clock import _is_blocked
 from fencepost.storage.postgres.server import Databases
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
+from fencepost.storage.resources import Resources
 
 pytestmark = pytest.mark.essential
 
@@ -79,3 +82,10 @@ def test_a_backend_that_has_sent_its_result_is_not_blocked(url):
             session=connection.info, has_response=lambda: bool(select.select([connection], [], [], 0)[0])
         )
         assert not _is_blocked(exchange)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a process as another user")
+def test_a_user_without_a_name_is_told_the_remedy(monkeypatch):
+    monkeypatch.setattr(cluster, "NOBODY", 54321)
+    with Resources() as resources, pytest.raises(ConfigError, match=r"id 54321, .* /etc/passwd.* FENCEPOST_DATABASE"):
+        cluster.Cluster(resources)

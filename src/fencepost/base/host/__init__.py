@@ -7,11 +7,13 @@ This module itself must be importable even on Windows.
 import contextlib
 import ctypes
 import importlib.util
+import math
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.host.cgroups import cpu_quotas
 from fencepost.base.host.system import IS_LINUX
 
 IMPORT_ROOT = Path(__file__).parents[3]
@@ -39,11 +41,10 @@ def fork_safe_environment() -> dict[str, str]:
     return variables
 
 
-def usable_cpus() -> int:
-    """Return the number of CPUs that this process may run on. In a container, the machine may have more."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+def usable_cpus(root: Path = Path("/")) -> int:
+    """Return the number of CPUs that this process can keep busy. In a container, the machine may have more."""
+    allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return math.ceil(min([allowed, *cpu_quotas(root)]))
 
 
 @contextlib.contextmanager

@@ -3,11 +3,12 @@
 import contextlib
 import os
 from collections import Counter
-from collections.abc import Container, Iterator
-from pathlib import Path, PurePosixPath
+from collections.abc import Container
+from pathlib import Path
 
 import psutil
 
+from fencepost.base.host.cgroups import memory_limits
 from fencepost.base.host.system import IS_LINUX
 
 OWN_SHARE_OF_FORK = 0.25
@@ -16,29 +17,7 @@ OWN_SHARE_OF_FORK = 0.25
 
 def allowed_memory(root: Path = Path("/")) -> int:
     """Return the bytes that the machine has, or the limit of a container if that is lower."""
-    limits = [psutil.virtual_memory().total]
-    for file in _files_with_limits(root):
-        with contextlib.suppress(OSError, ValueError):  # it is missing, or says "max"
-            limits.append(int(file.read_text()))
-    return min(limits)
-
-
-def _files_with_limits(root: Path) -> Iterator[Path]:
-    """Yield the files of this process's cgroup and of its ancestors. A container sees its own cgroup as the top one."""
-    try:
-        memberships = (root / "proc/self/cgroup").read_text()
-    except OSError:  # macOS has no such file, and a sandbox may forbid reading it
-        return
-    mounts = root / "sys/fs/cgroup"
-    for line in memberships.splitlines():
-        _, controllers, path = line.split(":", maxsplit=2)
-        own = PurePosixPath(path.lstrip("/"))
-        for group in (own, *own.parents):
-            if not controllers:  # version 2
-                yield mounts / group / "memory.max"
-                yield mounts / group / "memory.high"
-            elif "memory" in controllers.split(","):
-                yield mounts / "memory" / group / "memory.limit_in_bytes"
+    return min([psutil.virtual_memory().total, *memory_limits(root)])
 
 
 def memory_by_session(sessions: Container[int]) -> Counter[int]:

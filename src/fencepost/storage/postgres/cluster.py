@@ -50,6 +50,10 @@ INITDB_OPTIONS = (
 # These override whatever libpq's environment variables say.
 CONNECTION_OPTIONS = {"hostaddr": LOOPBACK, "sslmode": "disable", "gssencmode": "disable"}
 PROGRAMS = ("initdb", "postgres")
+NAMELESS_USER = (
+    "PostgreSQL cannot start for the user id {}, which has no entry in /etc/passwd; add one, as with "
+    "`docker run -v /etc/passwd:/etc/passwd:ro`, or set FENCEPOST_DATABASE to the URL of a server"
+)
 
 EMULATION_SCRIPTS = Path(__file__).with_name("emulations")
 EMULATED_VERSIONS = {"pgcrypto": "1.3", "uuid-ossp": "1.1"}
@@ -98,6 +102,8 @@ class Cluster:
             errors="replace",
             **subprocess_options(self._directory, {}, self._user_id),
         )
+        if "could not look up effective user ID" in initdb.stderr:
+            raise ConfigError(NAMELESS_USER.format(self._user_id or os.geteuid()))
         if initdb.returncode != 0:
             raise ConfigError(f"cannot start a temporary PostgreSQL server: initdb failed: {initdb.stderr.strip()}")
         settings = SETTINGS_FILE.read_text() + _install_emulations(self._directory)
