@@ -73,6 +73,7 @@ def test_each_doubt(doubt):
         Doubt.ERROR: replace(report_of(results_of()), errors=["the disk is full"]),
         Doubt.UNMATCHED_NAME: replace(report_of(results_of()), unmatched=["/typo matches no endpoint"]),
         Doubt.UNCHECKED_INVARIANT: report_of(results_of(excused_invariants={"is_balanced": "it raises"})),
+        Doubt.LACK_OF_MEMORY: report_of(results_of(omissions={"the reader GET /"}), max_memory_bytes=2**20),
         Doubt.INTERRUPTED: report_of(results_of(), scope=whole_suite(is_finished=False)),
         Doubt.BLOCKED_ENDPOINT: report_of(results_of(endpoints={"PUT /a": stopped})),
         Doubt.NOTHING_EXAMINED: report_of(Results()),

@@ -1,6 +1,7 @@
 """A small budget of memory first makes a run slower, and then makes it say what it has left out."""
 
 import random
+import re
 from unittest import mock
 
 import pytest
@@ -125,10 +126,14 @@ def test_each_pair_of_a_large_budget_is_raced_or_reported_and_no_other_is_raced(
 
 @pytest.mark.integration
 def test_a_budget_that_holds_no_fork_still_examines_each_endpoint_and_says_what_is_left_out(project):
-    outcome = project("django_pairs").run("--fencepost-max-memory=1M", "--fencepost-processes=1")
+    shop = project("django_pairs")
+    outcome = shop.run("--fencepost-max-memory=1M", "--fencepost-processes=1")
     assert outcome.examined == outcome.report["endpoints"].keys()
     assert any(each.startswith("the pair POST") for each in outcome.report["omitted_for_memory"])
-    assert "memory:   to stay within 1 MiB (--fencepost-max-memory), the run has left out" in outcome.summary
+    (error,) = outcome.report["errors"]
+    assert error.startswith("to stay within 1 MiB, the run has left out")
+    advised = re.search(r"--fencepost-max-memory=\w+", error)[0]
+    assert shop.run(advised, "--fencepost-processes=1").report["omitted_for_memory"] == []
 
 
 @pytest.mark.integration

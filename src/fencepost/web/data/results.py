@@ -225,6 +225,8 @@ class Results:
     is_out_of_time: bool = False
     omissions: set[str] = field(default_factory=set)
     """What was left out for lack of memory, such as ``the reader GET /orders``."""
+    wanted_memory_bytes: float = 0
+    """A budget that should avoid those omissions. The service sets this last."""
     failures: list[str] = field(default_factory=list)
     """Failures of Fencepost itself that concern no single endpoint."""
     has_deselected_tests: bool = False

@@ -167,10 +167,6 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
-    if results.omissions:
-        budget = f"{report.options.max_memory_bytes / 2**20:,.0f} MiB"
-        omitted = abridged(sorted(results.omissions), verbose=report.options.verbose)
-        yield "memory", f"to stay within {budget} (--fencepost-max-memory), the run has left out {omitted}"
 
 
 def _describe_pairs(pairs: Pairs) -> str:

@@ -172,6 +172,8 @@ class Report:
         for name in verdict.unchecked_invariants:
             example = self.results.excused_invariants[name]
             problems.append(f"the invariant {name} was never checked, since it fails even without a race: {example}")
+        if Doubt.LACK_OF_MEMORY in verdict.doubts:
+            problems.append(self._describe_omissions())
         if Doubt.INTERRUPTED in verdict.doubts:
             problems.append(self._incomplete())
         else:
@@ -203,6 +205,17 @@ class Report:
         message = "the run stopped early, so this report is incomplete"
         if self.results.unfinished:
             message += f"; the examination of {counted(self.results.unfinished, 'request')} had not ended"
+        return message
+
+    def _describe_omissions(self) -> str:
+        omitted = abridged(sorted(self.results.omissions), verbose=self.options.verbose)
+        wanted_mib = math.ceil(self.results.wanted_memory_bytes / 2**20 / 100) * 100
+        message = (
+            f"to stay within {self.options.max_memory_bytes / 2**20:,.0f} MiB, the run has left out {omitted}; "
+            f"--fencepost-max-memory={wanted_mib}M should be enough"
+        )
+        if self.options.effort.has_pairs:
+            message += ", and --fencepost-pairs=0 leaves out the sample of pairs on purpose"
         return message
 
     def _describe(self, breakdown: Breakdown) -> str:

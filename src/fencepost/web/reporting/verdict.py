@@ -96,6 +96,7 @@ class Doubt(Enum):
     ERROR = auto()
     UNMATCHED_NAME = auto()
     UNCHECKED_INVARIANT = auto()
+    LACK_OF_MEMORY = auto()
     INTERRUPTED = auto()
     BLOCKED_ENDPOINT = auto()
     NOTHING_EXAMINED = auto()
@@ -128,6 +129,7 @@ class PluginVerdict:
             Doubt.ERROR: self.has_errors,
             Doubt.UNMATCHED_NAME: self.has_unmatched_names,
             Doubt.UNCHECKED_INVARIANT: self.unchecked_invariants,
+            Doubt.LACK_OF_MEMORY: self.results.omissions,
             Doubt.INTERRUPTED: self._was_interrupted,
             Doubt.BLOCKED_ENDPOINT: self.blocked,
             Doubt.NOTHING_EXAMINED: not self.results.has_examined and not self._is_unaffected,

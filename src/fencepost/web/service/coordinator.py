@@ -34,7 +34,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.service.backlog import Backlog, OpenJob
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.fixes import FixSearch
-from fencepost.web.service.memory import ForkHolder, Measurement, Pressure
+from fencepost.web.service.memory import Demand, ForkHolder, Measurement, Pressure
 from fencepost.web.service.pairing import PairPlanner
 from fencepost.web.service.reviews import ReviewPlanner
 from fencepost.web.service.shares import keep_share
@@ -58,6 +58,7 @@ class Coordinator:
         self._recorded = Results()
         """What the test processes have reported by themselves."""
         self._pressure = Pressure.NONE
+        self._demand = Demand()
         self._wait_budget = _WaitBudget(options.max_time_s)
         self._have_tests_ended = False
 
@@ -154,6 +155,7 @@ class Coordinator:
             if self.is_short_of_memory:  # the fork of a partner can be released only once it is in the pool
                 self._backlog.replays_partners = True
             if had_to_release and self._must_release_fork():
+                self._demand.bytes_per_fork = max(self._demand.bytes_per_fork, measurement.largest_bytes)
                 max(self._holders, key=lambda holder: holder.idle_forks).release_one()
             self._plan()
             self._changed.wait_for(self._must_release_fork, measurement.pause_s)
@@ -166,6 +168,7 @@ class Coordinator:
             for part in (self._backlog, self._pairs, self._reviews, self._fixes):
                 part.report_to(results)
             results.is_out_of_time = bool(results.unfinished) and self._wait_budget.has_run_out
+            results.wanted_memory_bytes = self._demand.budget_above(self._options.max_memory_bytes)
             leave_to_callers(results)
             keep_share(results, self._options.shard, self._backlog.results_of_pairs())
             return results
@@ -188,6 +191,7 @@ class Coordinator:
         elif self._options.tries_fixes and are_findings_final:
             for job, checkpoints in self._fixes.next_batch(self.results().findings):
                 self._backlog.add(job, checkpoints)
+        self._demand.forks = max(self._demand.forks, sum(holder.wanted_forks for holder in self._holders))
         self._backlog.check_invariants()
         self._changed.notify_all()
 

@@ -97,6 +97,10 @@ class FixSearch:
     def idle_forks(self) -> int:
         return sum(len(case.checkpoints) for case in self._cases)
 
+    @property
+    def wanted_forks(self) -> int:
+        return self.idle_forks + len(self._released)
+
     def release_one(self) -> None:
         case = next(case for case in reversed(self._cases) if case.checkpoints)
         self._released.update(case.job.pair)

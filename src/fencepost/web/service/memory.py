@@ -9,11 +9,12 @@ Invariants
 ----------
 - Memory has no part in any choice. A released fork keeps its place among the pairs or the readers, so no other one is
   examined in its stead, and a small budget brings no finding that a large one lacks.
-- Whatever would have needed a released fork is listed in ``Results.omissions``.
+- Whatever would have needed a released fork is listed in ``Results.omissions``, and the run cannot pass.
 """
 
 import threading
 import time
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
 
@@ -46,6 +47,8 @@ class Measurement(NamedTuple):
 
     pressure: Pressure
     pause_s: float
+    largest_bytes: int = 0
+    """The size of the largest checkpoint, with its branches."""
 
 
 class ForkHolder(Protocol):
@@ -54,8 +57,25 @@ class ForkHolder(Protocol):
     @property
     def idle_forks(self) -> int: ...
 
+    @property
+    def wanted_forks(self) -> int:
+        """How many idle forks it would have now, if it had released none."""
+
     def release_one(self) -> None:
         """End the fork that is needed least, and report later what had to be left out without it."""
+
+
+@dataclass
+class Demand:
+    """An estimate of the budget with which no fork would have been released. It errs on the high side."""
+
+    forks: int = 0
+    """The most idle forks at any time, including the released ones."""
+    bytes_per_fork: int = 0
+    """The size of the largest idle fork. A released one might have grown as large."""
+
+    def budget_above(self, insufficient_bytes: float) -> float:
+        return max(self.forks * self.bytes_per_fork, insufficient_bytes) / TIGHT_SHARE
 
 
 class Meter:
@@ -72,21 +92,21 @@ class Meter:
 
     def read(self) -> Measurement:
         started = time.thread_time()
-        used = self._used_bytes()
+        sizes = self._sizes()
+        used = sum(sizes)
         cost_s = time.thread_time() - started
 
         budget = self._options.max_memory_bytes
         room = TIGHT_SHARE * budget - used
         safe_s = min(room / (GROWTH_BYTES_PER_S * self._options.processes), MAX_PAUSE_S)
         pause_s = max(safe_s, cost_s * PAUSES_PER_MEASUREMENT, MIN_PAUSE_S)
-        if used > budget:
-            return Measurement(Pressure.EXCEEDED, pause_s)
-        return Measurement(Pressure.TIGHT if room < 0 else Pressure.NONE, pause_s)
+        pressure = Pressure.TIGHT if room < 0 else Pressure.NONE
+        return Measurement(Pressure.EXCEEDED if used > budget else pressure, pause_s, max(sizes, default=0))
 
-    def _used_bytes(self) -> int:
+    def _sizes(self) -> list[int]:
         with self._lock:
             sessions = set(self._sessions)
         sizes = memory_by_session(sessions)
         with self._lock:
             self._sessions -= sessions - sizes.keys()  # another program may get the same id
-        return sizes.total()
+        return list(sizes.values())

@@ -113,6 +113,10 @@ class Pool:
     def idle_forks(self) -> int:
         return sum(not member.is_released for member in self._members)
 
+    @property
+    def wanted_forks(self) -> int:
+        return len(self._members)
+
     def release_one(self) -> None:
         """Close the oldest checkpoint among those that the fewest of the best pairs need."""
         uses = Counter(member for choice, _ in self._best() for member in choice)

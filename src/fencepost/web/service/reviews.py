@@ -52,6 +52,10 @@ class Readers:
     def idle_forks(self) -> int:
         return len(self._kept.keys() - self._released)
 
+    @property
+    def wanted_forks(self) -> int:
+        return len(self._kept)
+
     def release_one(self) -> None:
         endpoint = self._most_redundant(self._kept.keys() - self._released)
         self._released.add(endpoint)
@@ -130,6 +134,10 @@ class ReviewPlanner:
     @property
     def idle_forks(self) -> int:
         return len(self._waiting)
+
+    @property
+    def wanted_forks(self) -> int:
+        return self.idle_forks + len(self._released)
 
     def release_one(self) -> None:
         """Let the job with the least promising notes end without readers."""
