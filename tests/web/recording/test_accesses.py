@@ -25,6 +25,31 @@ def test_sqlite_ignores_the_case_of_a_table():
         assert trace_of(connection, "DELETE FROM WALLET").written_tables == {"Wallet"}
 
 
+def test_a_lock_is_part_of_the_path_although_sqlite_never_sees_it():
+    query = sqlalchemy.select(sqlalchemy.table("sqlite_master", sqlalchemy.column("name")))
+    traces = {each: RequestTrace() for each in (query, query.limit(1), query.with_for_update())}
+    with sqlalchemy.create_engine("sqlite://", poolclass=sqlalchemy.NullPool).connect() as connection:
+        for statement, trace in traces.items():
+            with hook(trace.add, sqlalchemy):
+                connection.execute(statement)
+    plain, limited, locking = (trace.path for trace in traces.values())
+    assert plain == limited != locking
+
+
+@pytest.mark.parametrize(
+    ("sql", "is_lock"),
+    [
+        ("select x from t for no key update", True),
+        ("SELECT pg_try_advisory_xact_lock(1)", True),
+        ("LOCK TABLE t", True),
+        ("SELECT x AS lock FROM t", False),
+    ],
+)
+def test_a_lock_in_raw_sql_is_part_of_the_path(server, database, sql, is_lock):
+    with engine_for(server, database).begin() as connection:
+        assert (trace_of(connection, sql).path != RequestTrace().path) == is_lock
+
+
 @pytest.fixture(scope="module")
 def server():
     return choose_server(None)

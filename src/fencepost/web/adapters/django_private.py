@@ -2,7 +2,8 @@
 
 import importlib
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from types import FrameType
 from typing import Any
 
 from fencepost.base.patching.attributes import patch_permanently
@@ -41,6 +42,14 @@ def check_for_replays() -> None:
     DJANGO.require(locmem, "_caches")
     DJANGO.require(locmem.LocMemCache(__name__, {}), "_cache", "_expire_info", "_delete")
     template_backends()
+
+
+def runs_select_for_update(frames: Iterable[FrameType]) -> bool:
+    """Return whether the innermost query on a stack has ``select_for_update()``."""
+    for frame in frames:
+        if frame.f_globals.get("__name__") == "django.db.models.sql.compiler" and "self" in frame.f_locals:
+            return bool(DJANGO.get(frame.f_locals["self"].query, "select_for_update"))
+    return False
 
 
 def forget_connections(handler: Any) -> object:

@@ -80,6 +80,13 @@ def _internal_class(module_name: str, name: str) -> Any:
     return SQLALCHEMY.get(module, name if hasattr(module, name) else f"_{name}")
 
 
+def is_for_update(execution: Any) -> bool:
+    """Return whether the statement of an execution context is a query with ``with_for_update()``."""
+    statement = getattr(execution, "invoked_statement", None)
+    is_query = isinstance(statement, SQLALCHEMY.module("sqlalchemy.sql.expression").GenerativeSelect)
+    return is_query and SQLALCHEMY.get(statement, "_for_update_arg") is not None
+
+
 def refreshed_state(execution: Any) -> Any:
     return execution.load_options._refresh_state
 

@@ -17,6 +17,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.recording.candidates import offer_readers, submit_new
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.keeper import Keeper
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.regression.originals import own_node_id
 from fencepost.web.replay.invariants import Invariants
@@ -39,7 +40,8 @@ class RecordingHooks:
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
         follow = watch.following if watch else contextlib.nullcontext
-        self._recorder = Recorder(options.endpoints, functions=options.functions, keeps_readers=True, follow=follow)
+        keeper = Keeper(options.endpoints, keeps_readers=True)
+        self._recorder = Recorder(keeper, functions=options.functions, follow=follow)
         self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
@@ -67,7 +69,7 @@ class RecordingHooks:
         result = yield
         self._recorder.is_between_tests = True
         if self._service is None:
-            self._discard_candidates()
+            self._recorder.take().close()
             return result
         try:
             self._hand_over(item, self._service)
@@ -85,34 +87,26 @@ class RecordingHooks:
             self._recorder.is_in_fixture = True
 
     def pytest_sessionfinish(self) -> None:
-        self._discard_candidates()  # of a test that was interrupted
+        self._recorder.take().close()  # of a test that was interrupted
 
     def _hand_over(self, item: pytest.Item, service: Channel) -> None:
         recorder = self._recorder
         unaffected = self._watch.end_test(item, recorder.test, recorder.results) if self._watch else set()
         if self._watch and self._watch.is_idle and unaffected:
-            self._discard_candidates()  # no pair will need them
-        readers = recorder.take_readers()
-        refusals = [each.as_partner() if each.trace in unaffected else each for each in recorder.take_refusals()]
-        try:
-            offer_readers(readers, service)
-            candidates = [
-                each.as_partner() if each.trace in unaffected else each for each in recorder.take_candidates()
-            ]
+            self._recorder.take().close()  # no pair will need them
+        with contextlib.closing(recorder.take()) as kept:
+            offer_readers(kept.readers, service)
+            refusals = [each.as_partner() if each.trace in unaffected else each for each in kept.refusals]
+            candidates = [each.as_partner() if each.trace in unaffected else each for each in kept.candidates]
             with self._taking_turn() if candidates else contextlib.nullcontext():
                 submit_new(candidates, refusals, service, has_pool=self._options.max_pairs != 0)
-        finally:
-            for reader in readers:
-                reader.checkpoint.close()
-            for refusal in refusals:
-                refusal.close()
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():
             recorder.results.attribute_to(recorder.test)
             service.ask(recorder.results)
             recorder.results = Results()
-        if candidates or readers or refusals:
+        if candidates or kept.readers or refusals:
             self._wait_for_room()
 
     @contextlib.contextmanager
@@ -138,9 +132,3 @@ class RecordingHooks:
         self._service = None
         with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
             service.ask(Results(failures=[failure]))
-
-    def _discard_candidates(self) -> None:
-        for candidate in self._recorder.take_candidates() + self._recorder.take_refusals():
-            candidate.close()
-        for reader in self._recorder.take_readers():
-            reader.checkpoint.close()

@@ -82,8 +82,9 @@ def features_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
     A request stands in only for one with the same path. One that does more may hide a bug: its coupon or its lock, say,
     may stop the race for the last seat.
     """
-    # What writes during a GET is mostly a middleware, and the same at every endpoint.
-    path = frozenset(trace.writes) if recording.intent is Intent.READ else (recording.endpoint, trace.path)
+    path: Hashable = recording.endpoint, trace.path
+    if recording.intent is Intent.READ:  # what writes then is mostly a middleware, and the same at every endpoint
+        path = frozenset(trace.writes), frozenset(trace.locks)
     paths = {path, (path, "is under test")} if recording.is_discovered else {path}
     return _lines_of(recording, trace) | paths
 
@@ -99,10 +100,8 @@ def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
 def submit_new(
     candidates: Sequence[Candidate], refusals: Sequence[Candidate], service: Channel, *, has_pool: bool
 ) -> None:
-    """Submit the requests that do something new, and close the checkpoints of the candidates."""
+    """Submit the requests that do something new."""
     with contextlib.ExitStack() as stack:
-        for candidate in candidates:
-            stack.callback(candidate.close)
         distinct = _distinct(candidates)
         pairs = [(pair, _job(pair, features_of_pair(*(each.recording for each in pair)))) for pair in _pairs(distinct)]
         rivalries = list(_rivalries(candidates, refusals))

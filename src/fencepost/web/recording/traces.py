@@ -1,6 +1,7 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
 import contextlib
+import functools
 import re
 from collections.abc import Callable, Hashable, Iterable
 from itertools import dropwhile
@@ -18,6 +19,8 @@ from fencepost.web.data.writes import Use
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 
 _ASSIGNMENTS = re.compile(r"\s*UPDATE\b.*?(?=\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
+_LOCK = re.compile(r"^\s*LOCK\b|\bFOR\s+(NO\s+)?(KEY\s+)?(UPDATE|SHARE)\b|\bPG_(TRY_)?ADVISORY_")
+"""Finds a lock in SQL that is in upper case. A match within a string only makes one more request be examined."""
 
 
 class RequestTrace:
@@ -53,6 +56,8 @@ class RequestTrace:
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
         self.has_own_writes = False
         """Whether it has written other than within another unit."""
+        self.locks: set[CallStack] = set()
+        """The lines with which it takes a lock in the database."""
         self._callers = {(site.path, site.function) for site in (request_stack() if callers is None else callers)}
         self._assignments: set[str] = set()
         self._unflushed: set[TableAccess] = set()
@@ -86,8 +91,8 @@ class RequestTrace:
 
     @property
     def path(self) -> Hashable:
-        """What tells its branch from another one of the same code: the ``relevant_uses``, and the assigned columns."""
-        return frozenset(self.relevant_uses), frozenset(self._assignments)
+        """What tells its branch from another one of the same code: the relevant uses, assigned columns and locks."""
+        return frozenset(self.relevant_uses), frozenset(self._assignments), frozenset(self.locks)
 
     @property
     def uses(self) -> frozenset[Use]:
@@ -115,10 +120,12 @@ class RequestTrace:
     def add(self, statement: OrmStatement, *, is_own: bool = True) -> None:
         """Take note of a statement before it is executed. It is not its own if a unit within this one executes it."""
         accesses = self._accesses_of(statement)
-        if not accesses:
-            return
         stack = request_stack()
         own_stack = tuple(dropwhile(lambda site: (site.path, site.function) in self._callers, reversed(stack)))[::-1]
+        if _has_lock(statement.sql) or statement.is_for_update():
+            self.locks.add(own_stack)
+        if not accesses:
+            return
         self._uses.update(Use(verb, table, own_stack) for verb, table in accesses)
         self._note_database(statement)
         if all(verb is Verb.SELECT for verb, _ in accesses):
@@ -196,6 +203,11 @@ class RequestTrace:
             self.obstacle = obstacle
         except Exception as error:  # noqa: BLE001 - the test must continue
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
+
+
+@functools.lru_cache(maxsize=4096)
+def _has_lock(sql: str) -> bool:
+    return bool(_LOCK.search(sql.upper()))
 
 
 def _dialect_of(statement: OrmStatement) -> Dialect:

@@ -18,6 +18,7 @@ from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import Results
 from fencepost.web.recording.candidates import Candidate
 from fencepost.web.recording.invariants import invariants_for
+from fencepost.web.recording.keeper import Keeper, Kept
 from fencepost.web.recording.recorder import Recorder
 
 MARKER = "fencepost_replay"
@@ -164,20 +165,18 @@ class OriginalRun:
 @contextlib.contextmanager
 def running(original: pytest.Item, nextitem: pytest.Item | None, *, log: bool = False) -> Iterator[OriginalRun]:
     """Run the original, and keep the checkpoints of its requests within the context."""
-    recorder = Recorder(functions=original.config.getini("fencepost_functions"), max_alike=MAX_ALIKE)
+    recorder = Recorder(Keeper(max_alike=MAX_ALIKE), functions=original.config.getini("fencepost_functions"))
     recorder.test = own_node_id(original)
     recorder.invariants = invariants_for(original)
-    candidates = []
-    refusals = []
+    kept = Kept()
     try:
         with recorder.installed(), recorder.watching(original):
             reports = run_test(original, log=log, nextitem=nextitem)
-        candidates = recorder.take_candidates()
-        refusals = recorder.take_refusals()
+        kept = recorder.take()
         yield OriginalRun(
             test=recorder.test,
-            candidates=candidates,
-            refusals=refusals,
+            candidates=kept.candidates,
+            refusals=kept.refusals,
             results=recorder.results,
             failure=next((report.longreprtext for report in reports if report.failed), None),
             skip_reason=next(
@@ -186,5 +185,5 @@ def running(original: pytest.Item, nextitem: pytest.Item | None, *, log: bool = 
             ),
         )
     finally:
-        for candidate in [*candidates, *refusals, *recorder.take_candidates(), *recorder.take_refusals()]:
-            candidate.close()
+        kept.close()
+        recorder.take().close()  # if the test was interrupted

@@ -33,6 +33,8 @@ class OrmStatement:
     """Why a request that executes this statement cannot be replayed."""
     is_set_up: bool = False
     """Whether it flushes changes that were pending before the current unit began."""
+    is_for_update: Callable[[], bool] = lambda: False
+    """Tells whether the query asks for a lock on its rows. For SQLite, the ORMs leave that out of ``sql``."""
 
 
 Trace = Callable[[OrmStatement], None]

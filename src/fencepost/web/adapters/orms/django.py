@@ -11,7 +11,7 @@ from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
 from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.adapters.orms.django_tables import create_tables
-from fencepost.web.adapters.stacks import request_stack, tracking_awaits
+from fencepost.web.adapters.stacks import calling_frames, request_stack, tracking_awaits
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.production_settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
 from fencepost.web.data.recordings import OrmName, Snapshot
@@ -61,6 +61,7 @@ def _statement(wrapper: Any, sql: str) -> OrmStatement:
         vendor=wrapper.vendor,
         connection=wrapper.connection,
         obstacle=None if is_default else _other_database(wrapper.alias),
+        is_for_update=lambda: django_private.runs_select_for_update(calling_frames()),
     )
 
 

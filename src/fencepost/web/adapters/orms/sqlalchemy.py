@@ -31,7 +31,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
     if tuple(map(int, sqlalchemy.__version__.split(".")[:2])) < OLDEST_VERSION:
         obstacle = UnsupportedStack(f"uses SQLAlchemy {sqlalchemy.__version__}; only 1.4 and later are supported")
 
-    def before_execute(connection: Any, _cursor: object, sql: str, *_: object) -> None:
+    def before_execute(connection: Any, _cursor: object, sql: str, _values: object, context: Any, *_: object) -> None:
         statement = OrmStatement(
             sql=sql,
             orm=OrmName.SQLALCHEMY,
@@ -40,6 +40,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
             connection=connection.connection,
             obstacle=obstacle,
             is_set_up=is_flushing_set_up(),
+            is_for_update=lambda: sqlalchemy_private.is_for_update(context),
         )
         trace(statement)
 
