@@ -24,8 +24,8 @@ HEADER = """\
 # What `pytest --fencepost` and `fencepost gate` know about, and do not fail for. Commit this file.
 # `--fencepost-accept` and `--accept` add new findings and remove stale ones. They keep each `reason`, but no comments.
 # A [[gate]] applies to its file, place, kind and trigger.
-# A [[finding]] applies to its place, subject and hazard, as long as it gets no worse and affects nothing more.
-# It follows code that has moved. Each [[finding.also]] is a further part of it, and shares its reason.
+# A [[finding]] applies to one race or crash at its endpoints, as long as no edit makes it worse or wider.
+# Each [[finding.also]] is a further part of it, and shares its reason.
 """
 
 _FINDING_TYPES = {
@@ -37,6 +37,8 @@ _FINDING_TYPES = {
     "affects": list,
     "endpoints": list,
     "pair": bool,
+    "guilty": list,
+    "fingerprints": list,
     "budget": int,
     "test": str,
     "other_tests": list,
@@ -51,6 +53,8 @@ _DEFAULTS = {
     "obstacles": (),
     "affects": (),
     "pair": False,
+    "guilty": (),
+    "fingerprints": (),
     "budget": 0,
     "other_tests": (),
 }
@@ -105,6 +109,10 @@ class AcceptedFinding:
     affects: tuple[str, ...] = ()
     """The columns and the like that may be wrong. An entry of release 0.6 or 0.7 has none, and accepts any."""
     sighting: Sighting
+    guilty: tuple[str, ...] = ()
+    """The endpoints that lack a protection, without their partners in pairs. Release 0.9 has not told those apart."""
+    fingerprints: tuple[str, ...] = ()
+    """The hashes of the code of its findings. An entry of release 0.9 or earlier has none."""
     reason: str = ""
     part_of: Key | None = field(default=None, compare=False)
     """The key of another entry, if both were shown as one finding. The file then has one reason for both."""
@@ -268,6 +276,8 @@ def _gate_finding(table: object) -> AcceptedGateFinding:
 def _finding(table: object) -> AcceptedFinding:
     values = _values(table, _FINDING_TYPES)
     is_old_pair = not values["affects"] and len(values["endpoints"]) > 1
+    is_pair = values["pair"] or is_old_pair
+    may_have_partners = is_pair and len(values["endpoints"]) > 1
     return AcceptedFinding(
         key=Key(values["place"], values["subject"], _choice(list(Hazard), "hazard", values["hazard"])),
         symptom=Symptom(_choice(list(Symptom), "symptom", values["symptom"])),
@@ -276,9 +286,11 @@ def _finding(table: object) -> AcceptedFinding:
         sighting=Sighting(
             endpoints=values["endpoints"],
             tests=(values["test"], *values["other_tests"]),
-            is_pair=values["pair"] or is_old_pair,
+            is_pair=is_pair,
             budget=values["budget"],
         ),
+        guilty=values["guilty"] or (() if may_have_partners else values["endpoints"]),
+        fingerprints=values["fingerprints"],
         reason=values["reason"],
     )
 
@@ -348,10 +360,11 @@ def _lines_of_finding(entry: AcceptedFinding) -> list[str]:
         *(["note = true"] if entry.is_note else []),
         *_list("affects", entry.affects),
         *_list("endpoints", entry.sighting.endpoints),
-        *(["pair = true"] if entry.sighting.is_pair else []),
+        *(["pair = true", *_list("guilty", entry.guilty)] if entry.sighting.is_pair else []),
         *([f"budget = {entry.sighting.budget:d}"] if entry.sighting.budget else []),
         f"test = {_string(test)}",
         *_list("other_tests", other_tests),
+        *_list("fingerprints", entry.fingerprints),
     ]
 
 

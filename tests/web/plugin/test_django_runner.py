@@ -12,6 +12,7 @@ import pytest
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.web.plugin.django_runner.command import ManageCommand
 from tests.web.conftest import Outcome
+from tests.web.recording.test_edits import commit_all
 
 RUNNER = "--testrunner fencepost.django.Runner"
 PASSING = "outcomes.Mixed.test_passes"
@@ -38,6 +39,15 @@ def manage(project, arguments, **variables):
     assert not (project.directory / "production.db").exists()
     content = json.loads(report.read_text()) if report.exists() else {}
     return Outcome(project.directory, process.returncode, process.stdout, content)
+
+
+@pytest.mark.integration
+def test_an_edit_to_a_model_is_followed_although_django_imports_it_first(desk):
+    commit_all(desk.directory)
+    desk.edit([("desk/models.py", "visits=0", "visits=1 - 1")])
+    outcome = manage(desk, f"{RUNNER} --site north --fencepost-changed HEAD --fencepost-pairs 0")
+    assert outcome.report["changed"]["reasons_for_all"] == []
+    assert (outcome.exit_status, outcome.examined) == (0, {"function desk.models.Card.reset"})
 
 
 @pytest.mark.slow

@@ -1,5 +1,6 @@
 """``--fencepost-changed`` examines the requests that can reach changed code, and all of them if in doubt."""
 
+import contextlib
 import importlib
 import subprocess
 import sys
@@ -149,7 +150,12 @@ def code_of(impact):
         ("requirements/base.txt", "six\nnew", "requirements/base.txt:2 has changed"),
         ("pyproject.toml", "[project]\ndependencies = ['new']", "pyproject.toml:2 has changed"),
         ("pyproject.toml", "[project]\nversion = 'new'", None),
-        ("shop/credit.sql", "new", "shop/credit.sql:1 has changed"),
+        ("pyproject.toml", "[tool.ruff]\nselect = ['new']", None),
+        ("pyproject.toml", "[tool.pytest.ini_options]\nfencepost_logs = 'new'", "pyproject.toml:2 has changed"),
+        ("setup.py", "setup(install_requires=['new'])", "setup.py:1 has changed"),
+        (".env", "LOCKS=new", ".env:1 has changed"),
+        (".github/workflows/test.yml", "new", None),
+        ("m/a1.py", "down_revision = None\ndef upgrade(): op.drop_index('new')", "m/a1.py:2 has changed"),
         ("shop/broken.py", "\ndef new(", "shop/broken.py:2 has changed"),
         (
             "site/base.py",
@@ -183,7 +189,15 @@ def test_a_variable_that_a_framework_reads_is_a_setting_even_if_a_view_reads_it_
 
 @pytest.mark.parametrize(
     ("source", "affects_all"),
-    [("def credit(): ...", False), ("import signals", True), ("@app.errorhandler(404)\ndef lost(): ...", True)],
+    [
+        ("def credit(): ...", False),
+        ("import signals", True),
+        ("@app.errorhandler(404)\ndef lost(): ...", True),
+        ("@app.before_request\ndef lock(): ...", True),
+        ("@app.middleware('http')\ndef lock(request, call_next): ...", True),
+        ("@receiver(user_logged_in)\ndef lock(request): ...", True),
+        ("@permission_required('pay')\ndef pay(request): ...", False),
+    ],
 )
 @pytest.mark.unit
 def test_a_deleted_module_affects_all_requests_if_its_import_had_an_effect(tmp_path, source, affects_all):
@@ -238,6 +252,43 @@ def test_code_that_may_be_called_without_its_name_affects_all_requests_once_it_i
     assert not impact.reason_for_all
     assert impact.reasons_on_import["other.py"].startswith("shop/money.py:1 (credit) has changed")
     assert impact.reasons_on_import["other.py"].endswith(reason)
+
+
+@pytest.mark.parametrize(("statement", "is_registered"), [("", False), ("HOOKS.append(function)", True)])
+@pytest.mark.unit
+def test_the_source_of_a_decorator_tells_whether_it_registers(tmp_path, statement, is_registered):
+    source = f"""{IMPORT}
+def allowed(role):
+    def decorate(function):
+        {statement}
+        @wraps(function)
+        def check(request): require(role); return function(request)
+        return check
+    return decorate
+@allowed("staff")
+def refund(request): credit()
+@app.post("/")
+def view(request): refund(request)
+"""
+    assert bool(reasons_of(impact_of_new_credit(tmp_path, {"other.py": source}))) == is_registered
+
+
+@pytest.mark.unit
+def test_an_edit_to_a_lock_affects_the_functions_that_may_run_under_it(tmp_path):
+    files = {
+        "bank.py": "def add(): ...\ndef credit(): add()\ndef other(): ...\ndef lock(): return 'new'",
+        "app.py": "from bank import credit as give, lock\n@app.post('/')\ndef pay(): lock(); give()",
+    }
+    assert impact_in(tmp_path, files).callees.keys() == {"lock", "pay", "credit", "add"}
+
+
+@pytest.mark.unit
+def test_a_deleted_index_affects_its_model(tmp_path):
+    model = "class Member(Base):\n    email = Column()\n"
+    (tmp_path / "models.py").write_text(model + "index = Index('one', Member.email, unique=True)")
+    commit_all(tmp_path)
+    (tmp_path / "models.py").write_text(model)
+    assert code_of(impact_of(working_tree("HEAD", tmp_path), [])) == {"Member"}
 
 
 @pytest.mark.parametrize("decorator", ["invariant", "fixture(name='paid')"])
@@ -375,7 +426,7 @@ def watched(tmp_path, monkeypatch, request):
     (tmp_path / "installed").mkdir()
     monkeypatch.syspath_prepend(tmp_path / "installed")
 
-    def load(source, installed=None, other_files=()):
+    def load(source, installed=None, other_files=(), *, is_early=False):
         (tmp_path / "installed/edited_module.py").write_text(installed or source)
         watch = Watch(tmp_path, impact_in(tmp_path, {"src/edited_module.py": source, **dict(other_files)}))
         watch.pytest_runtest_logstart()
@@ -395,9 +446,11 @@ def watched(tmp_path, monkeypatch, request):
                 patch.setattr(request.node, "path", tmp_path / "test_it.py")
                 unaffected = watch.end_test(request.node, "test", results)
             is_affected = [trace not in unaffected for trace in traces]
-            return SimpleNamespace(is_affected=is_affected, reason="".join(results.edits.reasons_for_all))
+            return SimpleNamespace(
+                is_affected=is_affected, reason="".join(results.edits.reasons_for_all), is_idle=watch.is_idle
+            )
 
-        with watch.installed():
+        with contextlib.nullcontext() if is_early else watch.installed():
             return importlib.import_module("edited_module"), run_test
 
     yield load
@@ -437,6 +490,57 @@ def test_affected_code_outside_of_a_request_affects_the_later_requests_of_its_te
     module, run_test = watched(VIEWS)
     assert run_test(module.same, (module.edited,), module.same).is_affected == [False, True]
     assert run_test(module.same).is_affected == [False]
+
+
+@pytest.mark.unit
+def test_a_module_that_was_imported_before_the_watch_is_marked_in_place(watched):
+    source = "class Model: ...\nclass Wallet(Model):\n def add(self): return 'new'\n def same(self): ..."
+    module, run_test = watched(source, is_early=True)
+    outcome = run_test(module.Wallet().same, module.Wallet().add)
+    assert (outcome.is_affected, outcome.reason, module.Wallet().add()) == ([False, True], "", "new")
+
+
+@pytest.mark.parametrize(
+    ("source", "reason"), [(VIEWS, "cannot be watched"), ("FILE = 'site.yml'", "read it on import")]
+)
+@pytest.mark.unit
+def test_what_an_early_import_may_have_done_affects_all_requests(watched, source, reason):
+    _, run_test = watched(source, other_files={"site.yml": "new"}, is_early=True)
+    assert reason in run_test().reason
+
+
+@pytest.mark.unit
+def test_a_mark_adds_no_line_to_the_coverage(watched):
+    module, _ = watched("def ship(request):\n if request:\n  return 'new'\nurlpatterns = [each for each in [ship]]")
+    lines = set()
+
+    def note_line(frame, event, _argument):
+        if event == "line" and frame.f_code is module.ship.__code__:
+            lines.add(frame.f_lineno)
+        return note_line
+
+    tracer = sys.gettrace()
+    sys.settrace(note_line)
+    module.ship(None)
+    sys.settrace(tracer)
+    assert lines == {2}
+
+
+@pytest.mark.unit
+def test_any_other_file_matters_once_it_is_opened(watched, tmp_path):
+    _, run_test = watched("SUFFIX = '.sql'", other_files={"shop/credit.sql": "new", "bank/credit.sql": ""})
+    read, read_other = ((tmp_path / name / "credit.sql").read_text for name in ("shop", "bank"))
+    assert run_test(read_other, (read,), list).is_affected == [False, True]
+    assert run_test(list) == SimpleNamespace(is_affected=[False], reason="", is_idle=False)
+    assert run_test(read).is_affected == [True]
+    assert run_test(list).reason == "shop/credit.sql has changed, and the tests have opened it"  # it may be cached
+
+
+@pytest.mark.unit
+def test_the_recording_waits_for_a_file_that_no_source_mentions(watched, tmp_path):
+    _, run_test = watched("", other_files={"ci/test.yml": "new"})
+    assert run_test().is_idle
+    assert not run_test(((tmp_path / "ci/test.yml").read_text,)).is_idle
 
 
 @pytest.mark.unit
@@ -499,7 +603,8 @@ def test_only_the_requests_of_an_edited_view_are_examined(project):
     (shop.directory / ".gitignore").write_text("__pycache__\n")
     commit_all(shop.directory)
     outcome = shop.run("--fencepost-changed=HEAD")
-    assert (outcome.exit_status, outcome.examined, len(outcome.report["changed"]["unaffected"])) == (0, set(), 13)
+    assert (outcome.exit_status, outcome.examined, outcome.report["requests"]) == (0, set(), 0)
+    assert "nothing that differs from HEAD can affect a request" in outcome.output
 
     shop.edit([("shop/views.py", "product.stock -= 1", "product.stock += -1")])
     shop.edit([("shop/views.py", "def wrong_buy", "def unused(request): ...\ndef wrong_buy")])

@@ -119,6 +119,16 @@ class Sort:
 
 
 CAREFUL = "def step(): careful()"
+LOCKED = """
+from functools import wraps
+def locked(function):
+    @wraps(function)
+    def run():
+        with transaction.atomic():
+            Wallet{n}.objects.select_for_update().get()
+            function()
+    return run
+"""
 SORTS = {
     "function": Sort(CAREFUL, STEP, "step(): careful", "step(): careless"),
     "pair": Sort(CAREFUL, "shop/part{n}.py", 'update_fields=["owner"]', "", ["deposit", "rename"]),
@@ -165,6 +175,8 @@ SORTS = {
         "add_",
         "add_carelessly_",
     ),
+    "decorator": Sort(LOCKED + "@locked\ndef step(): careless()", STEP, "@locked\n", ""),
+    "lock in a decorator": Sort(LOCKED + "@locked\ndef step(): careless()", STEP, ".select_for_update()", ""),
     "test": Sort(CAREFUL, "test_shop.py", "", TEST.replace("{view}", "other"), ["deposit"]),
 }
 

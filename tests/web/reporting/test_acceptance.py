@@ -72,10 +72,8 @@ def test_accepting_writes_the_findings_but_not_the_notes_and_passes():
     assert "accepted: added 1 in accepted.toml" in text_of(report)
 
 
-def test_a_key_does_not_depend_on_how_the_code_was_reached():
-    other = race(
-        symptom=Symptom.APPLIED_TWICE, line=99, scenario=Scenario.TWO_USERS, endpoints=["PUT /a"], test=OTHER_TEST
-    )
+def test_an_entry_does_not_depend_on_the_line_the_scenario_or_the_test():
+    other = race(symptom=Symptom.APPLIED_TWICE, line=99, scenario=Scenario.TWO_USERS, test=OTHER_TEST)
     with_reason(race())
     FILE.write_text(before := FILE.read_text() + "# a comment\n")
     assert accept(results_of(other), whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False)).accepted
@@ -102,6 +100,7 @@ def test_a_finding_without_a_location_has_its_endpoint_as_its_place():
         (race(symptom=Symptom.ACCEPTED_TWICE, rule=Rule.NO_EVIDENCE), race()),
         (race(), race(subject="voucher")),
         (race(), race("sell")),
+        (race(), race(endpoints=["PUT /a"])),
         (race(), race(affects=frozenset({"product.price"}))),
         (race(), race(symptom=Symptom.HALF_DONE, affects=frozenset({"product.stock", "voucher"}))),
         (race(symptom=Symptom.DUPLICATE_ROWS), race(symptom=Symptom.DUPLICATE_ROWS, rule=Rule.CHECKED_DUPLICATE)),
@@ -235,7 +234,7 @@ def moved(name="purchase", **changes):
 
 
 def called(name, test=TEST):
-    return race(name, endpoints=[f"function shop.{name}"], test=test)
+    return race(name, endpoints=[f"function shop.{name}"], test=test, fingerprint="same code")
 
 
 PRICE = frozenset({"product.price"})
@@ -286,24 +285,10 @@ def test_a_second_bug_is_no_refactoring(findings, changes):
     ] == [1]
 
 
-@pytest.mark.parametrize(
-    ("directory", "function", "is_accepted"),
-    [
-        (".", "buy", False),
-        (".", "purchase", True),
-        ("src", "buy", False),
-        ("src", "purchase", True),
-        ("unknown", "buy", False),
-    ],
-)
-def test_a_shard_takes_a_pair_for_a_move_only_if_the_old_function_is_gone(
-    directory, function, is_accepted, monkeypatch
-):
-    monkeypatch.syspath_prepend(Path.cwd() / "src")
-    Path(directory, "shop").mkdir(parents=True)
-    Path(directory, "shop/views.py").write_text(f"def {function}(request): ...")
-    found = moved(scenario=Scenario.PAIR)
-    report = report_of(results_of(found), accepting(race()), effort=Effort(shard=Shard(1, 2)))
+@pytest.mark.parametrize(("fingerprint", "is_accepted"), [("old", True), ("new", False)])
+def test_a_shard_takes_a_pair_for_a_move_only_if_the_code_is_the_same(fingerprint, is_accepted):
+    found = moved(scenario=Scenario.PAIR, fingerprint=fingerprint)
+    report = report_of(results_of(found), accepting(race(fingerprint="old")), effort=Effort(shard=Shard(1, 2)))
     assert report.acceptance.accepts(found) == is_accepted
 
 

@@ -44,6 +44,14 @@ PARTIAL_RUNS = {
     "lower budget": (race(), {"results": bounded(covers_windows=True), "budget": 2}),
     "some crash points": (crash("buy"), {"results": bounded(Scenario.CRASH)}),
     "one test of a pair": (PAIR, {"scope": {"outcomes": {TEST: True}, "has_whole_files": False}}),
+    "another request stands in": (
+        race(),
+        {
+            "results": {
+                "endpoints": {"POST /buy": replace(examined(), writing_tests={TEST}, examined_tests={OTHER_TEST})}
+            }
+        },
+    ),
     "no pairs": (PAIR, {"has_pairs": False}),
     "pair left out": (PAIR, {"results": {"pairs": Pairs(left_out={("POST /buy",)})}}),
 }
@@ -54,6 +62,13 @@ def test_a_partial_run_deletes_nothing(finding, partial):
     assert run(finding) == (1, 1)
     assert run(**partial) == (1, 1)
     assert run() == (0, 0)
+
+
+def test_a_pair_from_other_tests_deletes_nothing():
+    pair = ("POST /buy", "PUT /a")
+    run(replace(PAIR, endpoints=pair))
+    for tests, left in [({TEST, "test_shop.py::test_third"}, 1), ({TEST, OTHER_TEST}, 0)]:
+        assert run(results={"endpoints": {"PUT /a": examined()}, "pairs": Pairs(raced={pair: [tests]})}) == (left, left)
 
 
 def test_what_a_higher_budget_has_found_takes_that_budget_to_delete():

@@ -1,13 +1,16 @@
 """The exit status, for every way in which an examination and a run can end."""
 
+import random
 from dataclasses import replace
 
 import pytest
 
+from fencepost.storage.sql.summary import Verb
 from fencepost.web.data import obstacles
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Edits, Exploration, Results
 from fencepost.web.data.units import FunctionName
+from fencepost.web.data.writes import Use
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.verdict import Doubt
 from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
@@ -62,6 +65,37 @@ def test_nothing_lets_a_run_pass_that_has_met_only_obstacles(kind):
 def test_a_function_that_only_arranges_its_tests_counts_for_nothing(function, unaffected, status):
     endpoints = {"function seed": replace(function, discovered=FunctionName("app.py", "seed"))}
     assert report_of(Results(1, endpoints, edits=Edits(unaffected=unaffected))).status.exit_status == status
+
+
+@pytest.mark.parametrize("seed", range(200))
+def test_a_narrowed_run_agrees_with_a_full_one_on_the_obstacles_of_the_affected_requests(seed):
+    """Each request has an endpoint and a write. It is examined, or meets the obstacle of its endpoint."""
+    rng = random.Random(seed)
+    kinds = [obstacles.Unrecorded, obstacles.Blocked, obstacles.UnsupportedStack]
+    fates = {name: [None, rng.choice(kinds)("stumbles")] for name in "abc"}
+    requests = [(name, rng.choice("xy"), rng.choice(fates[name])) for name in rng.choices("abc", k=8)]
+
+    def run(affected, unaffected=()):
+        results = (
+            Results(edits=Edits(unaffected={"POST /buy"})) if unaffected else results_of(checked_invariants={"sum"})
+        )
+        for name, table, obstacle in affected:
+            writes = {Use(Verb.UPDATE, name + table, ())}
+            endpoint = (
+                replace(blocked(obstacle), missed_writes=writes)
+                if obstacle
+                else replace(examined(), examined_writes=writes)
+            )
+            results.add(Results(endpoints={name: endpoint}, excused_invariants={"sum": "it raises"}))
+        results.edits.unaffected_writes = {
+            Use(Verb.UPDATE, name + table, ()) for name, table, fate in unaffected if not fate
+        }
+        return results
+
+    count = rng.randint(1, 3)
+    old, new = requests[count:], requests[:count]
+    entries = report_of(run(old)).acceptance.updated_entries(with_notes=False)
+    assert report_of(run(new, old), entries).status is report_of(run(requests), entries).status
 
 
 @pytest.mark.parametrize("doubt", Doubt)

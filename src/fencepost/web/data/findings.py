@@ -70,6 +70,8 @@ class Finding:
     """Whether its symptom is an unhandled exception."""
     endpoints: Sequence[str]
     """The endpoint of the request, and for ``Scenario.PAIR`` also that of the other one."""
+    guilty_endpoint: str = ""
+    """The endpoint whose request makes the stale read, if that is known."""
     test: str
     other_test: str = ""
     """The test of the second request of a pair, if it is another test."""
@@ -79,6 +81,8 @@ class Finding:
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     stale_read: Location | None = None
     """The innermost line of the application in the read on which a race rests, if that is known."""
+    fingerprint: str = ""
+    """A hash of the code of the race or the crash; see ``explanation/fingerprints.py``."""
     short_timeline: Sequence[Entry] = ()
     """The steps that make up the race or the crash, each in one entry."""
     background: Sequence[str] = ()
@@ -99,6 +103,11 @@ class Finding:
     def has_consequence(self) -> bool:
         """Whether it is an error, or would be one if nothing had lowered its rank."""
         return self.is_harmful or self.evidence is not None
+
+    @property
+    def guilty(self) -> Sequence[str]:
+        """The endpoints that lack a protection. In a deadlock, either may be the one to change."""
+        return [self.guilty_endpoint] if self.guilty_endpoint else self.endpoints
 
     @property
     def tests(self) -> list[str]:

@@ -1,7 +1,7 @@
 """The findings of a run, and what it has and has not examined."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
@@ -72,6 +72,9 @@ class EndpointResult:
     missed_writes: set[Use] = field(default_factory=set)
     """The writes of the requests that an obstacle has kept from being examined."""
     examined_writes: set[Use] = field(default_factory=set)
+    writing_tests: set[str] = field(default_factory=set)
+    examined_tests: set[str] = field(default_factory=set)
+    """The tests with a request that was examined. In the other writing tests, one of those has stood in."""
 
     @property
     def is_examined(self) -> bool:
@@ -83,13 +86,16 @@ class EndpointResult:
         """Whether it is a function that no test calls other than to prepare its rows."""
         return self.discovered is not None and not self.tested_writes
 
-    def blockers(self, *, is_sqlite_only: bool) -> list[NotExamined]:
+    def blockers(self, left_to_others: Collection[Use] = (), *, is_sqlite_only: bool) -> list[NotExamined]:
         """Return the obstacles that keep a run from passing, as long as the user has not accepted them.
 
-        A call that only arranges its test could have had only notes, so it need not be examined.
+        A call that only arranges its test could have had only notes, so it need not be examined. Nor need the writes
+        that are ``left_to_others``, which a full run examines in requests that this run has left out.
         """
-        gaps = self.missed_writes - self.examined_writes
-        has_gaps = bool(gaps & self.tested_writes) if self.discovered else bool(gaps) or not self.is_examined
+        missed = self.missed_writes - self.examined_writes
+        gaps = {use for use in missed if not any(map(use.is_part_of, left_to_others))}
+        is_covered = not gaps and (self.is_examined or bool(missed))
+        has_gaps = bool(gaps & self.tested_writes) if self.discovered else not is_covered
         tolerated = {Tolerance.ALWAYS} if has_gaps else {Tolerance.ALWAYS, Tolerance.IF_EXAMINED}
         if self.only_arranges:
             tolerated.add(Tolerance.IF_ACCEPTED)
@@ -108,6 +114,8 @@ class EndpointResult:
         self.tested_writes |= other.tested_writes
         self.missed_writes |= other.missed_writes
         self.examined_writes |= other.examined_writes
+        self.writing_tests |= other.writing_tests
+        self.examined_tests |= other.examined_tests
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)
 
@@ -126,12 +134,23 @@ class Edits:
     """The changed functions that a writing request has run."""
     unaffected: set[str] = field(default_factory=set)
     """The endpoints with a writing request that cannot reach any edit."""
+    unaffected_writes: set[Use] = field(default_factory=set)
+    """The writes of those requests, as far as a full run could have examined them."""
+    is_idle: bool = False
+    """Whether tests have run unrecorded, because no request could be affected."""
     links: dict[tuple[str, str], str] = field(default_factory=dict)
     """An edit that affects a request, by its test and its endpoint."""
     reasons_for_all: set[str] = field(default_factory=set)
     """Why requests were examined whatever code they ran, if they were."""
 
+    @property
+    def is_narrowed(self) -> bool:
+        """Whether requests were left out. The run then says nothing about the suite as a whole."""
+        return self.is_idle or bool(self.unaffected)
+
     def add(self, other: "Edits") -> None:
+        self.is_idle |= other.is_idle
+        self.unaffected_writes |= other.unaffected_writes
         self.functions |= other.functions
         self.reached |= other.reached
         self.unaffected |= other.unaffected
@@ -151,14 +170,16 @@ def pair_of(*endpoints: str) -> Pair:
 class Pairs:
     """What has become of the different requests whose footprints conflict."""
 
-    raced: set[Pair] = field(default_factory=set)
+    raced: dict[Pair, list[set[str]]] = field(default_factory=dict)
+    """The pairs that were raced, each with the tests of each of its races."""
     unstaged: dict[Pair, str] = field(default_factory=dict)
     """The pairs that could not be raced in any attempt, each with the reason."""
     left_out: set[Pair] = field(default_factory=set)
     """The pairs that exceeded the budget, or had too many other requests between them."""
 
     def add(self, other: "Pairs") -> None:
-        self.raced |= other.raced
+        for pair, races in other.raced.items():
+            self.raced.setdefault(pair, []).extend(races)
         self.unstaged = {pair: why for pair, why in (other.unstaged | self.unstaged).items() if pair not in self.raced}
         self.left_out |= other.left_out
 
@@ -255,6 +276,11 @@ class Results:
     def has_examined(self) -> bool:
         """Whether the run has examined anything. A shard may have an empty share, so all shards count."""
         return any(each.is_examined and not each.only_arranges for each in (self.endpoints | self.elsewhere).values())
+
+    @property
+    def is_vacuous(self) -> bool:
+        """Whether the run has examined nothing, although it has left out nothing as unchanged."""
+        return not self.has_examined and not self.edits.is_narrowed
 
     @property
     def writers(self) -> list[EndpointResult]:

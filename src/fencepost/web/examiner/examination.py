@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from fencepost.base.text import one_line
 from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.edits import Remedy
@@ -100,6 +101,7 @@ class Examination:
                 result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
                 self._calibrate(testbed, part, once)
         result.examined_requests += 1
+        result.examined_tests.add(one_line(recording.test))
         result.examined_writes |= recording.writes
         self._results.examined_runs.append(examined_run(once, recording))  # only now, since it vouches for its writes
         yield
@@ -150,7 +152,8 @@ class Examination:
             participants = Participants(pair.parts, pair.parts[pair.host].replayer, is_aligned=pair.is_aligned)
             examined = next(part for part in pair.parts if not part.replayer.recording.is_partner)
             self._report(self._explore(race, examined), race.scenario, participants)
-        self._results.pairs.raced.add(pair_of(first.recording.endpoint, second.recording.endpoint))
+        races = self._results.pairs.raced.setdefault(pair_of(first.recording.endpoint, second.recording.endpoint), [])
+        races.append({one_line(each.recording.test) for each in (first, second)})
 
     def review(self, review: Review, replayers: Sequence[Replayer]) -> None:
         """Ask the readers about the open notes. If a reader shows harm, its finding supersedes the note."""

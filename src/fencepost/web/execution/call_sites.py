@@ -9,6 +9,8 @@ from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.web.data.project import is_library_file, is_test_file
 from fencepost.web.data.units import ViewClass
 
+_Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+
 _MODEL_METHODS = ("save", "delete")
 """The methods through which Django writes each instance."""
 
@@ -37,6 +39,12 @@ def definition_of(view: ViewClass) -> CallSite | None:
             site = CallSite(view.path, node.lineno, view.name)
             return None if is_in_library(site) else site
     return None
+
+
+def definition_around(path: str, line: int) -> _Definition | None:
+    """Return the innermost function or class that contains a line."""
+    definitions = [node for node in ast.walk(_parse(path)) if isinstance(node, _Definition)]
+    return next((each for each in reversed(definitions) if each.lineno <= line <= (each.end_lineno or 0)), None)
 
 
 def without_overrides(stack: CallStack) -> CallStack:

@@ -26,6 +26,7 @@ from fencepost.web.explanation.advice import (
     advice_for_race,
 )
 from fencepost.web.explanation.discrepancies import discrepancy, discrepancy_of_race
+from fencepost.web.explanation.fingerprints import fingerprint_of
 from fencepost.web.explanation.headlines import (
     actors_of_race,
     headline_of_crash,
@@ -123,11 +124,10 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
         ],
         help=advice,
     )
-    finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets)
+    finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets, window)
     return replace(
         finding,
         consequence=found.consequence,
-        stale_read=_innermost_line(window.read) if window else None,
         short_timeline=timeline.short_entries(evidence | _stale_reads(window, run)),
         background=[one_line(timeline.secrets.conceal(note)) for note in _notes_on_cause(kind, conclusion)],
         former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]),
@@ -271,7 +271,11 @@ def _finding(
     diagnostic: Diagnostic,
     run: RequestRun,
     secrets: Secrets,
+    window: ReadWindow | None = None,
 ) -> Finding:
+    stale_read = _innermost_line(window.read) if window else None
+    actions = (window.alone if window else run).execution.actions
+    stacks = [action.request.stack for action in actions if action.request]
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -281,10 +285,13 @@ def _finding(
         evidence=harm.proof.evidence if harm.proof else None,
         is_exception=harm.is_exception,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
+        guilty_endpoint=recordings[window.actor].endpoint if window else "",
         test=recordings[0].test,
         other_test=next((each.test for each in recordings if each.test != recordings[0].test), ""),
         follower_test=harm.follower_test,
         diagnostic=secrets.conceal_in(diagnostic).printable(),
+        stale_read=stale_read,
+        fingerprint=fingerprint_of(diagnostic.location, stacks, stale_read),
         schedule=run.execution.schedule,
     )
 

@@ -39,9 +39,12 @@ class RecordingHooks:
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        follow = watch.following if watch else contextlib.nullcontext
-        keeper = Keeper(options.endpoints, keeps_readers=True)
-        self._recorder = Recorder(keeper, functions=options.functions, follow=follow)
+        self._recorder = Recorder(
+            Keeper(options.endpoints, keeps_readers=True),
+            functions=options.functions,
+            follow=watch.following if watch else contextlib.nullcontext,
+            is_paused=lambda: watch is not None and watch.is_idle,
+        )
         self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
@@ -92,14 +95,14 @@ class RecordingHooks:
     def _hand_over(self, item: pytest.Item, service: Channel) -> None:
         recorder = self._recorder
         unaffected = self._watch.end_test(item, recorder.test, recorder.results) if self._watch else set()
-        if self._watch and self._watch.is_idle and unaffected:
-            self._recorder.take().close()  # no pair will need them
         with contextlib.closing(recorder.take()) as kept:
             offer_readers(kept.readers, service)
             refusals = [each.as_partner() if each.trace in unaffected else each for each in kept.refusals]
             candidates = [each.as_partner() if each.trace in unaffected else each for each in kept.candidates]
             with self._taking_turn() if candidates else contextlib.nullcontext():
                 submit_new(candidates, refusals, service, has_pool=self._options.max_pairs != 0)
+        for partner in (each for each in candidates if each.recording.is_partner):
+            recorder.results.edits.unaffected_writes |= partner.recording.writes
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():

@@ -122,7 +122,7 @@ class ReportingHooks:
         results.has_failed_tests = session.testsfailed > 0
         if results.has_deselected_tests:
             self.scope.has_whole_files = False
-        self.scope.has_all_requests = not results.edits.unaffected
+        self.scope.has_all_requests = not results.edits.is_narrowed
         report = self._report_on(results)
         if report.reach.has_whole_suite and self._options.revision is None:
             report = replace(report, unmatched=self._unmatched(results))

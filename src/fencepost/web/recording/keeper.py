@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, field, replace
 
+from fencepost.base.text import one_line
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, Unrecorded
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit
@@ -130,6 +131,7 @@ class Keeper:
             return False
         result = results.endpoint(request.endpoint)
         result.writing_requests += 1
+        result.writing_tests.add(one_line(unit.test))
         result.discovered = request.discovered
         try:
             candidate = self._candidate(unit)

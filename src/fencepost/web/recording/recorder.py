@@ -44,8 +44,10 @@ class Recorder:
         *,
         functions: Sequence[str] = (),
         follow: Callable[[RequestTrace], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
+        is_paused: Callable[[], bool] = lambda: False,
     ) -> None:
         """Create a recorder. Each unit runs within the context that ``follow`` returns for its trace."""
+        self._is_paused = is_paused
         self._follow = follow
         self._keeper = keeper or Keeper()
         self._functions = functions
@@ -100,7 +102,7 @@ class Recorder:
                     result.tested_writes |= trace.writes
 
     def _intercept(self, callee: Any, owners: Mapping[FunctionType, Owner], caller: FrameType) -> Any:
-        if self._active or not is_orm_imported():
+        if self._active or self._is_paused() or not is_orm_imported():
             return callee
         return self._discovery.intercept(callee, owners, caller)
 
@@ -113,7 +115,7 @@ class Recorder:
     def trace(self, statement: OrmStatement) -> None:
         if self._unflushed and statement.orm is OrmName.SQLALCHEMY and getpid() == self._pid:
             self._end_unflushed(statement)
-        if statement.is_set_up:
+        if statement.is_set_up or self._is_paused():
             return
         current = self._current_trace()
         if _is_write(statement) and getpid() == self._pid:
@@ -162,8 +164,8 @@ class Recorder:
         outer = self._own_trace.get()
         enclosing = self._active.get(outer) if outer else None
         is_set_up = self.is_in_fixture and request.kind is UnitKind.COMMAND  # such as the project's own `migrate`
-        is_set_up |= self.is_between_tests
-        if getpid() != self._pid or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
+        is_off = self.is_between_tests or self._is_paused() or getpid() != self._pid
+        if is_off or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return
         is_new_query = None if request.discovered else self._keeper.is_new_query

@@ -10,12 +10,12 @@ Invariants
 """
 
 import ast
-import gc
 from collections.abc import Iterable, Iterator
 from importlib.machinery import SourceFileLoader
 from types import CodeType, FunctionType, ModuleType
 
 from fencepost.base.patching.attributes import patch_permanently
+from fencepost.base.patching.functions import code_within, functions_of
 from fencepost.web.data.edits import Edit, EditedFile, edited_files
 from fencepost.web.data.obstacles import NotExamined
 
@@ -45,9 +45,8 @@ def _edit_functions(file: EditedFile) -> CodeType:
     imports = [each for each in after.body if isinstance(each, ast.ImportFrom) and ast.dump(each) not in known]
     module = _compile(after.body, file)
     new_code = list(_edited_within(module, file))
-    gc.unfreeze()  # frozen objects would not be found
-    for function in gc.get_objects():
-        if type(function) is FunctionType and _is_edited(function.__code__, file):
+    for function in functions_of(file.path):
+        if _is_edited(function.__code__, file):
             old_code = list(_edited_within(_compile_as_loaded(function, file), file))
             if function.__code__ not in old_code or len(old_code) != len(new_code):
                 raise NotExamined(f"runs code of {function.__qualname__} that differs from its source")
@@ -69,17 +68,13 @@ def _compile(statements: Iterable[ast.stmt], file: EditedFile) -> CodeType:
 
 
 def _edited_within(code: CodeType, file: EditedFile) -> Iterator[CodeType]:
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType) and _is_edited(constant, file):
-            yield constant
-        if isinstance(constant, CodeType):
-            yield from _edited_within(constant, file)
+    return (each for each in code_within(code) if _is_edited(each, file))
 
 
 def _is_edited(code: CodeType, file: EditedFile) -> bool:
     """Return whether this is an edited function, or defines one."""
     prefix = f"{code.co_qualname}."
-    return code.co_filename == file.path and any(f"{name}.".startswith(prefix) for name in file.functions)
+    return any(f"{name}.".startswith(prefix) for name in file.functions)
 
 
 def _inline_new_decorators(before: ast.AST, after: ast.AST) -> None:

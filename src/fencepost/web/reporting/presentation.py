@@ -23,14 +23,8 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
         notes.append(f"this finding also concerns {listed(others)}")
     if not report.acceptance.accepts(finding) and (exposure := exposure_of(finding, report.results.edits)):
         notes.append(exposure)
-    if entry := report.acceptance.entry_at(finding):
-        if new := report.acceptance.newly_affected(finding):
-            notes.append(f"what is accepted here affects {listed(entry.affects)}, but this affects {listed(new)}")
-        elif not report.acceptance.accepts(finding):
-            accepted = f"a note of {entry.symptom}" if entry.is_note else entry.symptom
-            notes.append(f"only {accepted} is accepted here, and {finding.symptom} is worse")
-        elif entry.reason:
-            notes.append(f"accepted: {entry.reason}")
+    if remark := report.acceptance.remark_on(finding):
+        notes.append(remark)
     if not finding.is_harmful:
         notes.append(f"the rule `{finding.rule.code}` makes this a note: {finding.rule.description}")
     if report.options.strict and not finding.is_harmful:
@@ -160,6 +154,11 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
         yield "excluded", f"{counted(len(results.excluded), 'endpoint')}: {names}"
     if results.checked_invariants:
         yield "checked", f"{counted(len(results.checked_invariants), 'invariant')}: {_describe_invariants(report)}"
+    if results.edits.is_narrowed and (unchecked := results.excused_invariants.keys() - results.checked_invariants):
+        yield (
+            "skipped",
+            f"the invariants that the affected tests break even without a race: {listed(sorted(unchecked))}",
+        )
     if pairs := _describe_pairs(results.pairs):
         yield "pairs", pairs
     if report.options.tries_fixes and report.failing:
@@ -191,8 +190,10 @@ def _describe_invariants(report: Report) -> str:
 def _describe_edits(report: Report) -> str:
     edits, verbose = report.results.edits, report.options.verbose
     if edits.reasons_for_all:
-        later = " from then on" if edits.unaffected else ""
+        later = " from then on" if edits.is_narrowed else ""
         return f"since {report.options.revision}, {min(edits.reasons_for_all)}, so any request was examined{later}"
+    if edits.is_idle:
+        return f"nothing that differs from {report.options.revision} can affect a request"
     text = f"only the requests were examined that can reach what differs from {report.options.revision}"
     if unaffected := edits.unaffected - report.results.endpoints.keys():
         text += f", which leaves out {counted(len(unaffected), 'endpoint')}"

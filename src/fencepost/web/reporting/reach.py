@@ -1,7 +1,7 @@
 """Tells whether a run has looked for an earlier finding. Only then may it delete its entry or its regression test.
 
 Not seeing a finding proves something only if the run has repeated its ``Sighting``: the same tests have passed, their
-endpoints have met no obstacle, and the search has gone at least as deep. In doubt, the answer is no.
+requests were examined without an obstacle, and the search has gone at least as deep. In doubt, the answer is no.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ from fencepost.base.text import one_line
 from fencepost.findings.accepted import Sighting
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.options import Budget
-from fencepost.web.data.results import EndpointResult, Results
+from fencepost.web.data.results import EndpointResult, Pair, Results
 from fencepost.web.data.shards import Shard
 from fencepost.web.reporting.causes import hazard_of, names_of
 
@@ -106,9 +106,11 @@ class Reach:
             budget=self.effort.budget,
         )
 
-    def has_seen(self, name: str) -> bool:
-        """Return whether a test has used an endpoint, even if that was then left out."""
-        return any(name in names_of(own) for own in (*self.results.known_endpoints, *self.results.edits.unaffected))
+    def is_gone(self, endpoint: str, sighting: Sighting) -> bool:
+        """Return whether no test uses an endpoint of a sighting any more, as after it was renamed."""
+        used = {*self.results.known_endpoints, *self.results.edits.unaffected}
+        have_tests_run = all(self.scope.outcomes.get(test) or self.scope.is_gone(test) for test in sighting.tests)
+        return have_tests_run and not any(endpoint in names_of(name) for name in used)
 
     def has_repeated(self, test: str, endpoint: str) -> bool:
         """Return whether the requests of a test to an endpoint have had their turn, perhaps under a new name."""
@@ -132,6 +134,12 @@ class Reach:
             return False
         has_budget = self.effort.includes(sighting.budget)
         endpoints = [endpoint for name in sighting.endpoints for endpoint in self._named(name)]
+        tests = set(sighting.tests)
+        examined = {test for each in endpoints for test in each.examined_tests}.union(
+            *self._own_pairs(sighting).values()
+        )
+        if examined - tests and any(each.writing_tests & (tests - examined) for each in endpoints):
+            return False  # in this order of the tests, a request with other rows may have stood in
         return all(
             exploration.is_complete or (exploration.covers_windows and has_budget)
             for endpoint in endpoints
@@ -140,12 +148,19 @@ class Reach:
         )
 
     def _has_missed_pair(self, sighting: Sighting) -> bool:
-        """Return whether the pair of a sighting was left out or could not be staged.
+        """Return whether the pair of a sighting was left out, could not be staged, or was taken from other tests.
 
         A pair need not have been raced, since a fix may remove its conflict.
         """
         missed = [*self.results.pairs.left_out, *self.results.pairs.unstaged]
+        if not any(map(self.scope.is_gone, sighting.tests)):
+            missed += [pair for pair in self.results.pairs.raced.keys() - self._own_pairs(sighting) if len(pair) > 1]
         return not self.effort.has_pairs or any(set(pair) <= set(sighting.endpoints) for pair in missed)
+
+    def _own_pairs(self, sighting: Sighting) -> dict[Pair, set[str]]:
+        """Return the pairs that were raced with requests from the tests of a sighting, each with those tests."""
+        raced = self.results.pairs.raced if sighting.is_pair else {}
+        return {pair: tests for pair, races in raced.items() for tests in races if tests <= set(sighting.tests)}
 
     def _is_fully_examined(self, name: str) -> bool:
         named = self._named(name)

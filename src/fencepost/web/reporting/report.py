@@ -158,7 +158,7 @@ class Report:
     def can_accept_endpoints(self) -> bool:
         obstacles = [obstacle for endpoint in self.verdict.blocked.values() for obstacle in endpoint.obstacles]
         is_acceptable = any(obstacle.tolerance is not Tolerance.NEVER for obstacle in obstacles)
-        return is_acceptable and self.is_complete and self.results.has_examined
+        return is_acceptable and self.is_complete and not self.results.is_vacuous
 
     @cached_property
     def problems(self) -> list[str]:
@@ -237,7 +237,7 @@ class Report:
             kind = kinds[obstacle]
             if self.breakdown and kind is self.breakdown.kind:
                 continue
-            if kind is Unreached and not self.results.has_examined:
+            if kind is Unreached and self.results.is_vacuous:
                 continue
             problem = f"{_subject(names)} {obstacle}"
             yield f"{problem}; {kind.remedy}" if kind.remedy else problem

@@ -132,24 +132,21 @@ class PluginVerdict:
             Doubt.LACK_OF_MEMORY: self.results.omissions,
             Doubt.INTERRUPTED: self._was_interrupted,
             Doubt.BLOCKED_ENDPOINT: self.blocked,
-            Doubt.NOTHING_EXAMINED: not self.results.has_examined and not self._is_unaffected,
+            Doubt.NOTHING_EXAMINED: self.results.is_vacuous,
         }
         return [doubt for doubt in Doubt if evidence[doubt]]
 
     @cached_property
     def breakdown(self) -> Breakdown | None:
-        if self._was_interrupted:
+        if self._was_interrupted or self.results.edits.is_narrowed:
             return None  # it is not known how the other replays would have gone
         return find_breakdown(self.results.endpoints, self.blocked)
 
     @property
     def unchecked_invariants(self) -> list[str]:
+        if self.results.edits.is_narrowed:
+            return []  # a request that was left out may satisfy them
         return sorted(self.results.excused_invariants.keys() - self.results.checked_invariants)
-
-    @property
-    def _is_unaffected(self) -> bool:
-        """Whether there were requests that write, but none of them ran changed code."""
-        return bool(self.results.edits.unaffected) and not self.results.writers
 
     @property
     def _was_interrupted(self) -> bool:

@@ -17,7 +17,7 @@ import functools
 import linecache
 import sys
 import warnings
-from collections.abc import Callable, Container, Iterator, Mapping
+from collections.abc import Callable, Container, Mapping
 from posix import getpid  # tests may replace that of `os`
 from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any, Self
@@ -25,6 +25,7 @@ from typing import Any, Self
 import pytest
 
 from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.functions import code_within
 from fencepost.base.pytest_private import has_rewritten_asserts, rewrite_asserts
 from fencepost.web.adapters.direct.callees import Owner, functions_behind, owner_of
 
@@ -111,7 +112,7 @@ def _rewritten_code(path: str, config: pytest.Config | None) -> dict[CodeType, C
             original = compile(module, path, "exec", dont_inherit=True)
             _hook_calls(module)
             rewritten = compile(module, path, "exec", dont_inherit=True)
-        return dict(zip(_code_within(original), _code_within(rewritten), strict=True))
+        return dict(zip(code_within(original), code_within(rewritten), strict=True))
     except Exception:  # noqa: BLE001 - the test must still run, and what it writes is listed as not examined
         return {}
 
@@ -124,10 +125,3 @@ def _hook_calls(node: ast.AST) -> None:
     if isinstance(node, ast.Call):
         hook = ast.copy_location(ast.Name(_HOOK, ast.Load()), node.func)
         node.func = ast.copy_location(ast.Call(hook, [node.func], []), node.func)
-
-
-def _code_within(code: CodeType) -> Iterator[CodeType]:
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield constant
-            yield from _code_within(constant)

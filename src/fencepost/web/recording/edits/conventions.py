@@ -5,9 +5,16 @@ All of this serves to narrow. A convention that is missing here makes an edit es
 
 import ast
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
-from fencepost.web.recording.edits.definitions import Definition, DefinitionKind, Function, last_name, strings_in
+from fencepost.web.recording.edits.definitions import (
+    Definition,
+    DefinitionKind,
+    Function,
+    last_name,
+    only_returns,
+    strings_in,
+)
 from fencepost.web.recording.edits.modules import Module, Modules, module_of
 from fencepost.web.recording.edits.references import References
 
@@ -19,11 +26,6 @@ _WRAPPERS = frozenset(
 )
 """The decorators that are known to register nothing."""
 _VIEW_DECORATORS = frozenset({"api_route", "delete", "get", "patch", "post", "put", "route"})
-_REQUEST_HOOKS = frozenset(
-    {"after_request", "before_request", "context_processor", "middleware", "teardown_request"}
-    | {"url_defaults", "url_value_preprocessor"}
-)
-"""The decorators of what runs for each request. An error handler is not among them: it may run only in a replay."""
 _TASK_DECORATORS = frozenset(
     {"actor", "command", "db_periodic_task", "db_task", "job", "periodic_task", "shared_task", "task"}
 )
@@ -46,7 +48,7 @@ _MODEL_HOOKS = frozenset({"aclean", "adelete", "asave", "clean", "delete", "get_
 _SETTINGS_LOADERS = ("config_from_object", "from_object", "from_pyfile")
 """The methods with which Flask and Celery read their settings from a module that a string names."""
 _REVERSE_NAME_KEYWORDS = ("back_populates", "backref", "related_name")
-_TABLE_NAME_ATTRIBUTES = ("__tablename__", "db_table")
+_TABLE_NAMES = frozenset({"__tablename__", "db_table"})
 
 
 def registering_decorators(definition: Definition) -> list[ast.expr]:
@@ -59,8 +61,7 @@ def registering_decorators(definition: Definition) -> list[ast.expr]:
 def is_view(definition: Definition, users: Sequence[Definition]) -> bool:
     """Return whether a request is routed to a function or a class. That happens in a test as it does in a replay."""
     decorators = registering_decorators(definition)
-    known = _VIEW_DECORATORS | _REQUEST_HOOKS
-    is_decorated = any(last_name(each) in known or _registers_view(each) for each in decorators)
+    is_decorated = any(last_name(each) in _VIEW_DECORATORS or _registers_view(each) for each in decorators)
     return is_decorated or any(
         user.kind is DefinitionKind.ROUTE or is_view_registration(user) or routes_to(user, definition) for user in users
     )
@@ -70,10 +71,20 @@ def routes_to(user: Definition, definition: Definition) -> bool:
     """Return whether ``urlpatterns`` names a view other than in a plain list of routes, as in a comprehension."""
     if user.name != "urlpatterns" or any(isinstance(node, ast.Lambda) for node in user.nodes):
         return False
-    node = definition.node
-    if isinstance(node, Function):
-        return any(parameter.arg.endswith("request") for parameter in node.args.args[:1])
-    return definition.kind is DefinitionKind.CLASS
+    return definition.kind is DefinitionKind.CLASS or _takes_request(definition)
+
+
+def only_wraps(decorator: ast.expr, definition: Definition, references: References) -> bool:
+    """Return whether a decorator keeps no reference to a function, other than in the wrapper that it returns.
+
+    The source shows that for a decorator of the project. A library's ``@permission_required("pay")`` on a function that
+    takes a request counts, too. Its ``@app.exception_handler(Conflict)`` does not, since ``app`` may be a registry.
+    """
+    if own := references.named(last_name(decorator)):
+        functions = [node for each in own for _, node in each.functions()]
+        is_harmless = [only_returns(each) or "wraps" in map(last_name, each.decorator_list) for each in functions]
+        return bool(functions) and all(is_harmless)
+    return _takes_request(definition) and "." not in _callee_of(decorator) and not senders_of(decorator)
 
 
 def is_view_registration(definition: Definition) -> bool:
@@ -88,15 +99,10 @@ def is_task(definition: Definition) -> bool:
 
 def names_in_templates(definition: Definition) -> set[str]:
     """Return the names of the tags or filters that a function or a statement gives to the templates."""
-    if definition.kind is DefinitionKind.STATEMENT:  # such as `register.filter(price)`
-        is_registration = _callee_of(definition.node).endswith(_TEMPLATE_REGISTRATIONS)
-        return definition.names | definition.strings if is_registration else set()
-    decorators = [
-        each for each in registering_decorators(definition) if _callee_of(each).endswith(_TEMPLATE_REGISTRATIONS)
-    ]
-    if not decorators:
-        return set()
-    return {definition.name, *strings_in([node for each in decorators for node in ast.walk(each)])}
+    for call in (definition.node, *registering_decorators(definition)):  # such as `register.filter("money", price)`
+        if _callee_of(call).endswith(_TEMPLATE_REGISTRATIONS):
+            return strings_in(list(ast.walk(call))) | ({definition.name} if definition.name else definition.names)
+    return set()
 
 
 def is_sender(definition: Definition) -> bool:
@@ -143,7 +149,7 @@ def words_of_migration(definitions: Sequence[Definition]) -> set[str]:
 
 def is_named_in_migration(model: Definition, members: Sequence[Definition], words: set[str]) -> bool:
     """Return whether a word may stand for a model, as ``orderline`` and ``shop_order_line`` do for ``OrderLine``."""
-    given = {name.lower() for part in (model, *members) for name in _given_table_names(part)}
+    given = {text.lower() for part in (model, *members) if part.names & _TABLE_NAMES for text in part.strings}
     endings = {"".join(word.split("_")[start:]) for word in words for start in range(word.count("_") + 1)}
     return bool(given & words) or model.name.lower() in endings
 
@@ -168,6 +174,11 @@ def is_fixture(definition: Definition) -> bool:
     return bool(decorators) and "name" not in keywords
 
 
+def _takes_request(definition: Definition) -> bool:
+    node = definition.node
+    return isinstance(node, Function) and any(each.arg.endswith("request") for each in node.args.args[:1])
+
+
 def _callee_of(node: ast.AST) -> str:
     """Return ``a.b`` for the statement or the decorator ``a.b(c)``, and for the decorator ``a.b``."""
     match node:
@@ -185,9 +196,3 @@ def _registers_view(node: ast.AST) -> bool:
 
 def _is_django_migration(definition: Definition) -> bool:
     return isinstance(definition.node, ast.ClassDef) and "Migration" in map(last_name, definition.node.bases)
-
-
-def _given_table_names(definition: Definition) -> Iterator[str]:
-    for node in definition.nodes:
-        if isinstance(node, ast.Assign) and last_name(node.targets[0]) in _TABLE_NAME_ATTRIBUTES:
-            yield from strings_in([node.value])

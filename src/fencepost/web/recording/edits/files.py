@@ -1,5 +1,7 @@
 """Tells what an edit can mean in a file that is not an ordinary module."""
 
+import contextlib
+import os
 import tomllib
 from collections.abc import Sequence
 from itertools import zip_longest
@@ -14,6 +16,16 @@ _INERT_FILES = (
     *("*.log", "*.pyc", ".coverage", ".coverage.*"),
 )
 """Documentation, what only a browser reads, translations, and what a test run leaves behind."""
+_SET_UP_FILES = (
+    *("*requirements*.txt", "*requirements*.in", "requirements/*", "constraints*.txt", "environment.y*ml"),
+    *("Pipfile*", "pdm.lock", "poetry.lock", "pylock*.toml", "uv.lock", ".python-version", "*.c", "*.pyx", "*.rs"),
+    *("pyproject.toml", "setup.cfg", "setup.py", "tox.ini", "tox.toml", "*pytest.ini", "*pytest.toml", "*.env"),
+)
+"""The dependencies, the sources of extensions and the configuration of the tests. They act before any test runs."""
+_SET_UP_TABLES = {
+    "project": ("dependencies", "optional-dependencies", "entry-points"),
+    "tool": ("hatch", "pdm", "poetry", "pytest", "pytest_env", "tox", "uv"),
+}
 _TEMPLATE_FILES = ("*.html", "*.j2", "*.jinja", "*.jinja2")
 _TEXT_FILES = ("*.css", "*.htm", "*.js", "*.md", "*.rst", "*.svg", "*.txt", "*.xml")
 """What is a template only in a directory of templates."""
@@ -28,23 +40,29 @@ def is_inert(file: str) -> bool:
     return matches(file, _INERT_FILES) and not is_template(file)
 
 
-def is_new_version_number(file: str, old: bytes, new: bytes) -> bool:
-    """Return whether nothing has changed but the version of the project in ``pyproject.toml``."""
-    if PurePosixPath(file).name != "pyproject.toml":
-        return False
-    try:
-        versions = [tomllib.loads(each.decode()) for each in (old, new)]
-    except ValueError:
-        return False
-    for version in versions:
-        version.get("project", {}).pop("version", None)
-    return versions[0] == versions[1]
+def is_set_up(file: str) -> bool:
+    return matches(file, _SET_UP_FILES)
+
+
+def set_up_in(file: str, content: bytes) -> object:
+    """Return the part of such a file that bears on the tests. The version and a linter's settings do not."""
+    if matches(file, ["pyproject.toml"]):
+        with contextlib.suppress(ValueError, AttributeError):
+            tables = tomllib.loads(content.decode())
+            values = [tables.get(name, {}).get(key) for name, keys in _SET_UP_TABLES.items() for key in keys]
+            return tables.get("dependency-groups"), values
+    return content
 
 
 def first_difference(old: bytes, new: bytes) -> int:
     """Return the number of the first line that differs."""
     lines = zip_longest(old.splitlines(), new.splitlines())
     return next((number for number, (before, after) in enumerate(lines, start=1) if before != after), 1)
+
+
+def is_mentioned(name: str, source: bytes) -> bool:
+    """Return whether a string in a module ends with the name or the suffix of a file."""
+    return any(os.fsencode(name + quote) in source for quote in "'\"")
 
 
 def is_path_of(name: str, file: str) -> bool:

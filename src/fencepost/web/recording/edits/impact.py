@@ -13,7 +13,7 @@ counts only if a request runs it. An error handler that renders an edited templa
 
 Invariants
 ----------
-- Each changed file is inert, or its changed definitions are affected, or it escapes.
+- Each changed file is inert, or counts once it is opened, or its changed definitions are affected, or it escapes.
 - All users of an affected definition are affected. The exceptions are a model that only has a relation to an affected
   one, and a test that uses data or a method of a model, since no test is replayed.
 - A definition that may call changed code has known users, or is a view, a task or a hook of a sender, or it escapes.
@@ -25,6 +25,7 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from pathlib import PurePosixPath
 
 from fencepost.web.recording.edits import conventions, files
 from fencepost.web.recording.edits.definitions import (
@@ -67,9 +68,15 @@ class Impact:
     """The affected functions, classes, models and routes of the application."""
     callers: set[Definition] = field(default_factory=set)
     """The part of that which has changed or may call changed code, and does not only use a model or a template."""
+    callees: dict[str, str] = field(default_factory=dict)
+    """The qualified names of the functions that those may call. A function may rely on the lock of its caller."""
     views: set[Definition] = field(default_factory=set)
     """The affected classes whose methods a framework calls for a request or a command."""
     templates: dict[str, str] = field(default_factory=dict)
+    files: set[str] = field(default_factory=set)
+    """The other changed files, which matter only if the tests open them."""
+    is_idle: bool = False
+    """Whether nothing is affected, unless the tests open a file whose name and suffix no source mentions."""
     tables: dict[str, str] = field(default_factory=dict)
     """The words of the changed migrations, which may be tables that have no model."""
     tests: dict[str, str] = field(default_factory=dict)
@@ -118,6 +125,7 @@ class _Analysis:
         self._unit_functions = {path.replace(":", ".").rpartition(".")[2] for path in unit_functions}
         self._modules = Modules(tree.files)
         self._impact = Impact()
+        self._called_names: set[str] = set()
 
     def run(self) -> Impact:
         queue = deque(step for file in self._tree.changed if not files.is_inert(file) for step in self._edits_in(file))
@@ -128,6 +136,10 @@ class _Analysis:
                 seen.add(step.state)
                 is_test_code = self._is_test_code(step.definition.file)
                 queue += self._follow_test_code(step) if is_test_code else self._follow(step)
+        names = {PurePosixPath(file).suffix or PurePosixPath(file).name for file in self._impact.files}
+        if self._impact == Impact(files=self._impact.files):
+            sources = (self._tree.read(file) for file in self._tree.files if names and file.endswith(".py"))
+            self._impact.is_idle = not any(files.is_mentioned(name, source) for source in sources for name in names)
         return self._impact
 
     @cached_property
@@ -151,13 +163,16 @@ class _Analysis:
             return [_Step(definition, definition)]
         old = self._tree.read_old(file)
         new = self._tree.read(file)
-        if file.endswith(".py"):
-            try:
+        if files.is_set_up(file):
+            if files.set_up_in(file, old) == files.set_up_in(file, new):
+                return []
+        elif file.endswith(".py"):
+            with contextlib.suppress(SyntaxError):
                 return self._edits_in_module(file, self._definitions(file, old), self._definitions(file, new))
-            except SyntaxError:
-                pass
-        if not files.is_new_version_number(file, old, new):
-            self._affect_all(f"{file}:{files.first_difference(old, new)} has changed, and any code may depend on that")
+        elif not (self._tree.root / file).is_dir():  # a submodule is a dependency
+            self._impact.files.add(file)
+            return []
+        self._affect_all(f"{file}:{files.first_difference(old, new)} has changed, and any code may depend on that")
         return []
 
     def _edits_in_module(self, file: str, old: Sequence[Definition], new: Sequence[Definition]) -> list[_Step]:
@@ -180,10 +195,9 @@ class _Analysis:
             for model in self._references.of_kind(DefinitionKind.MODEL)
             if conventions.is_named_in_migration(model, self._references.members_of(model), words)
         ]
-        # `RunPython`, `RunSQL` and `op.execute` may change any table. Other operations name theirs in a string.
-        runs_code = any(name.startswith(("Run", "execute")) for each in definitions for name in each.names)
-        if runs_code and not models:
-            self._affect_all(f"{migration.location} has changed, and is a migration that names no model")
+        # `RunPython`, `RunSQL`, `op.execute` and `op.drop_index` need not name their tables, unlike other operations.
+        if any(name.startswith(("Run", "exec", "drop_index")) for each in definitions for name in each.names):
+            self._affect_all(f"{migration.location} has changed, and is a migration that may change any table")
         return [_Step(model, migration, migration) for model in models]
 
     def _follow(self, step: _Step) -> list[_Step]:
@@ -195,6 +209,8 @@ class _Analysis:
             self._impact.code.setdefault(definition, str(step.edit))
             if not step.is_through_data:
                 self._impact.callers.add(definition)
+        if not step.is_through_data and definition.kind not in _DATA:
+            self._add_callees(definition, str(step.edit))
         match definition.kind:
             case DefinitionKind.FUNCTION | DefinitionKind.CLASS:
                 return step.to(self._callers_of(step))
@@ -206,6 +222,14 @@ class _Analysis:
                 return step.to(self._targets_of(step))
             case DefinitionKind.TEMPLATE | DefinitionKind.ROUTE:
                 return step.to(self._references.users_of(definition))
+
+    def _add_callees(self, caller: Definition, edit: str) -> None:
+        pending = [caller]
+        for definition in pending:
+            for place, _ in definition.functions():
+                self._impact.callees.setdefault(place.partition("::")[2], edit)
+            pending += self._named(definition.names - self._called_names, *set(DefinitionKind).difference(_DATA))
+            self._called_names |= definition.names
 
     def _callers_of(self, step: _Step) -> list[Definition]:
         definition = step.definition
@@ -220,6 +244,7 @@ class _Analysis:
         if names := conventions.names_in_templates(definition):
             return users + self._templates_with(names)
         decorators = conventions.registering_decorators(definition)
+        decorators = [each for each in decorators if not conventions.only_wraps(each, definition, self._references)]
         for decorator in decorators:
             senders = self._senders_in(decorator)
             if not senders:
@@ -251,7 +276,9 @@ class _Analysis:
         is_unread = all(user.name == definition.name for user in users) and not is_logger
         if module_of(definition.file) in self._settings_modules:
             self._escape(step, "is a setting")
-        elif definition.kind is DefinitionKind.VARIABLE and is_unread and not step.is_former:
+        elif definition.kind is DefinitionKind.VARIABLE and is_unread:
+            if step.is_former:  # it may have been `index = Index("one_email", Member.email, unique=True)`
+                return users + self._named(definition.names, DefinitionKind.MODEL)
             self._escape(step, "has readers that the source does not show")
         return users
 
@@ -265,12 +292,8 @@ class _Analysis:
         elif step.is_former:
             return []
         else:
-            kinds = (
-                [DefinitionKind.FUNCTION, DefinitionKind.CLASS]
-                if step.used
-                else [DefinitionKind.FUNCTION, DefinitionKind.CLASS, DefinitionKind.MODEL]
-            )
-            targets = [each for each in self._references.of_kind(*kinds) if each.name in statement.names]
+            models = [] if step.used else [DefinitionKind.MODEL]
+            targets = self._named(statement.names, DefinitionKind.FUNCTION, DefinitionKind.CLASS, *models)
         if not targets:
             self._escape(step, "runs on import")
         return targets
@@ -304,9 +327,10 @@ class _Analysis:
         return [each for each in self._references.with_attribute(names) if each.kind is DefinitionKind.TEMPLATE]
 
     def _senders_in(self, subscription: ast.AST) -> list[Definition]:
-        names = conventions.senders_of(subscription)
-        candidates = self._references.of_kind(DefinitionKind.MODEL, DefinitionKind.VARIABLE) if names else []
-        return [each for each in candidates if each.name in names and conventions.is_sender(each)]
+        return list(filter(conventions.is_sender, self._named(conventions.senders_of(subscription), *DefinitionKind)))
+
+    def _named(self, names: set[str], *kinds: DefinitionKind) -> list[Definition]:
+        return [each for name in sorted(names) for each in self._references.named(name) if each.kind in kinds]
 
     @cached_property
     def _settings_modules(self) -> set[Module]:

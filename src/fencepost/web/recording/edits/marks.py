@@ -12,6 +12,7 @@ from types import CodeType, ModuleType
 from typing import Any, Protocol
 
 from fencepost.base.patching.attributes import patch_permanently
+from fencepost.base.patching.functions import code_within, functions_of
 from fencepost.web.recording.edits.definitions import DefinitionKind, Function, only_returns
 from fencepost.web.recording.edits.impact import Impact
 
@@ -70,6 +71,24 @@ class MarkingLoader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         patch_permanently(module, MARKS, _Reporter(self._observer), create=True)
         super().exec_module(module)
+        self._mark_classes(module)
+
+    def adopt(self, module: ModuleType) -> None:
+        """Mark a module that is loaded already, unless it differs from its source, or has built an affected route."""
+        source = self.get_data(self.path)
+        plain = compile(source, self.path, "exec", dont_inherit=True)
+        marked = dict(zip(code_within(plain), code_within(self.source_to_code(source, self.path)), strict=True))
+        own = [each for each in functions_of(self.path) if each.__globals__ is vars(module)]
+        has_routes = any(each.kind is DefinitionKind.ROUTE for each in self._definitions)
+        if has_routes or not all(each.__code__ in marked for each in own):
+            return
+        patch_permanently(module, MARKS, _Reporter(self._observer), create=True)
+        patch_permanently(module, "__loader__", self)
+        for function in own:
+            patch_permanently(function, "__code__", marked[function.__code__])
+        self._mark_classes(module)
+
+    def _mark_classes(self, module: ModuleType) -> None:
         for definition in self._definitions:
             value = vars(module).get(definition.name)
             if definition.kind not in (DefinitionKind.CLASS, DefinitionKind.MODEL) or not isinstance(value, type):
@@ -118,7 +137,8 @@ class _Marker(ast.NodeTransformer):
         if mark := self._marks.get(_position_of(node)):
             index = 0 if ast.get_docstring(node) is None else 1
             neighbor = node.body[min(index, len(node.body) - 1)]
-            node.body.insert(index, ast.copy_location(ast.Expr(_call("enter", mark, neighbor)), neighbor))
+            call = _call("enter", mark, neighbor)
+            node.body.insert(index, ast.copy_location(ast.Expr(call), call))
         return node
 
     def visit_AsyncFunctionDef(self, node: ast.AsyncFunctionDef) -> Function:
@@ -138,7 +158,10 @@ def _position_of(node: ast.stmt | ast.expr) -> _Position:
     return node.lineno, node.col_offset
 
 
-def _call(method: str, mark: Mark, location: ast.AST) -> ast.Call:
+def _call(method: str, mark: Mark, neighbor: ast.stmt | ast.expr) -> ast.Call:
+    """Return a call at the start of a node. With that node's whole span, coverage would count its last line."""
+    line, column = _position_of(neighbor)
+    location = ast.Pass(lineno=line, end_lineno=line, col_offset=column, end_col_offset=column)
     function = ast.Attribute(ast.Name(MARKS, ast.Load()), method, ast.Load())
     call = ast.Call(function, [ast.Tuple(list(map(ast.Constant, astuple(mark))), ast.Load())], [])
     for node in ast.walk(call):

@@ -54,6 +54,7 @@ class References:
         self._by_symbol: defaultdict[tuple[Module, str], list[Definition]] = defaultdict(list)
         self._by_attribute: defaultdict[str, list[Definition]] = defaultdict(list)
         self._by_string: defaultdict[str, list[Definition]] = defaultdict(list)
+        self._by_name: defaultdict[str, list[Definition]] = defaultdict(list)
 
         everything = self.of_kind(*DefinitionKind)
         for definition in everything:
@@ -67,6 +68,10 @@ class References:
     def of_kind(self, *kinds: DefinitionKind) -> list[Definition]:
         return [each for definitions in self.definitions.values() for each in definitions if each.kind in kinds]
 
+    def named(self, name: str) -> list[Definition]:
+        """Return the definitions of any module that have a name, or are imported under it."""
+        return self._by_name[name]
+
     def members_of(self, model: Definition) -> list[Definition]:
         return [each for each in self.definitions.get(model.file, ()) if each.owner == model.name]
 
@@ -78,7 +83,7 @@ class References:
             return []
         if definition.owner:
             return self.with_attribute([definition.name])
-        aliases = self._with_aliases(_Symbol(module_of(definition.file), definition.name))
+        aliases = self._with_aliases(_symbol_of(definition))
         users = [user for alias in aliases for user in (*self._by_symbol[alias], *self._by_symbol[alias.module, _ANY])]
         for alias in aliases:
             holders = self._by_symbol[alias.module, _HELD]
@@ -135,6 +140,9 @@ class References:
         self._bound_modules[copy] |= children
 
     def _add_mentions(self, definition: Definition) -> None:
+        if definition.name and definition.kind is not DefinitionKind.IMPORT:
+            for name in {alias.name for alias in self._with_aliases(_symbol_of(definition))}:
+                self._by_name[name].append(definition)
         for text in definition.strings:
             self._by_string[text].append(definition)
         for name in set(_attributes_in(definition)):
@@ -176,6 +184,10 @@ class References:
                 bound = [self._bound_modules.get(_Symbol(parent, name), set()) for parent in parents]
                 return self._modules.children(parents, name).union(*bound)
         return set()
+
+
+def _symbol_of(definition: Definition) -> _Symbol:
+    return _Symbol(module_of(definition.file), definition.name)
 
 
 def _in_order(definitions: Iterable[Definition]) -> list[Definition]:

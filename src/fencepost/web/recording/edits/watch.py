@@ -6,19 +6,22 @@ may leave a callback behind. So it affects all later units of its test.
 
 import contextlib
 import inspect
+import os
 import sys
 import traceback
 from collections.abc import Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
-from pathlib import Path
+from pathlib import Path, PurePath
 from types import ModuleType
 from typing import Any
 
 import pytest
 
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.findings.paths import relative_path
+from fencepost.web.data.project import is_library_file
 from fencepost.web.data.results import Results
-from fencepost.web.recording.edits.files import is_path_of
+from fencepost.web.recording.edits.files import is_mentioned, is_path_of
 from fencepost.web.recording.edits.impact import Impact
 from fencepost.web.recording.edits.marks import MARKS, Mark, MarkingLoader
 from fencepost.web.recording.edits.modules import module_of
@@ -29,11 +32,9 @@ _IMPORT_SYSTEM = "<frozen importlib._bootstrap>"
 
 
 class Watch:
-    """A finder for ``sys.meta_path``, and a pytest plugin. Install it before the project is imported."""
+    """A finder for ``sys.meta_path``, and a pytest plugin. Install it as early as possible."""
 
     def __init__(self, root: Path, impact: Impact) -> None:
-        self.is_idle = impact == Impact()
-        """Whether no test can be affected."""
         self._root = root
         self._impact = impact
         self._reason_for_all = impact.reason_for_all
@@ -50,11 +51,21 @@ class Watch:
         self._left_behind: dict[Mark, None] = {}
         """The marks that the current test has passed outside of its requests."""
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether no request can be affected so far, so that none needs a checkpoint."""
+        return self._impact.is_idle and not self._reason_for_all
+
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
+        self._catch_up()
         sys.meta_path.insert(0, self)
         try:
-            with noting_templates(self._note_template) if self._impact.templates else contextlib.nullcontext():
+            with contextlib.ExitStack() as stack:
+                if self._impact.templates:
+                    stack.enter_context(noting_templates(self._note_template))
+                if self._impact.files:
+                    stack.enter_context(audit_hook(self._note_opened_file, ["open", "sqlite3.connect"]))
                 yield
         finally:
             with contextlib.suppress(ValueError):  # a test may have replaced the list
@@ -65,11 +76,8 @@ class Watch:
             return None
         others = sys.meta_path[sys.meta_path.index(self) + 1 :]
         spec = next(filter(None, (finder.find_spec(name, path, target) for finder in others)), None)
-        if spec is not None and type(spec.loader) is SourceFileLoader:
-            origin = Path(spec.loader.path)
-            files = self._files_of(name, origin)
-            if len(files) == 1 and files[0] in self._marked_files and _have_same_content(origin, self._root / files[0]):
-                spec.loader = MarkingLoader(spec.loader, files[0], self._impact, self)
+        if spec is not None:
+            spec.loader = self._marking_loader(spec.loader) or spec.loader
         return spec
 
     def pytest_runtest_logstart(self) -> None:
@@ -126,6 +134,7 @@ class Watch:
         self._left_behind = {}
 
         edits = results.edits
+        edits.is_idle |= self.is_idle
         edits.functions |= self._impact.functions
         edits.reached |= {mark.place for trace in marks if trace.writes for mark in marks[trace]} & edits.functions
         tables = self._affected_tables()
@@ -133,7 +142,9 @@ class Watch:
         for trace in marks:
             found = [mark.edit for mark in marks[trace]]
             found += [tables[table] for table in sorted(trace.used_tables & tables.keys())]
-            if edit := next(iter(found), edit_of_test):
+            if trace.discovered and not trace.is_arrangement:
+                found.append(self._impact.callees.get(trace.discovered.name.replace("<locals>.", ""), ""))
+            if edit := next(filter(None, found), edit_of_test):
                 edits.links.setdefault((test, str(trace.ended_as)), edit)
             else:
                 unaffected.add(trace)
@@ -152,6 +163,44 @@ class Watch:
                 edits.unaffected.add(str(trace.ended_as))
                 results.excluded_writes |= trace.writes  # it may hold a lock for a function whose test has changed
         return unaffected
+
+    def _marking_loader(self, loader: object) -> MarkingLoader | None:
+        if type(loader) is not SourceFileLoader:
+            return None
+        match self._files_of(loader.name, Path(loader.path)):
+            case [file] if file in self._marked_files and _have_same_content(Path(loader.path), self._root / file):
+                return MarkingLoader(loader, file, self._impact, self)
+        return None
+
+    def _catch_up(self) -> None:
+        """Deal with the modules that were imported first, as Django's runner does with the settings and the models."""
+        for module in list(sys.modules.values()):
+            if loader := self._marking_loader(inspect.getattr_static(module, "__loader__", None)):
+                loader.adopt(module)
+            origin = str(inspect.getattr_static(module, "__file__", ""))
+            if (
+                self._impact.files
+                and os.path.isfile(origin)
+                and origin.startswith(str(self._root))
+                and not is_library_file(origin)
+            ):
+                for file in sorted(self._impact.files):
+                    if is_mentioned(Path(file).name, Path(origin).read_bytes()):
+                        self._affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
+
+    def _note_opened_file(self, _event: str, arguments: tuple[Any, ...]) -> None:
+        """A file that a test opens affects that test. One that the application opens may be cached for any request."""
+        path = os.fsdecode(arguments[0]) if isinstance(arguments[0], str | bytes | PurePath) else ""
+        name = path.rpartition("/")[2]
+        for file in (each for each in self._impact.files if each.rpartition("/")[2] == name):
+            if Path(path).resolve().parent.name != (self._root / file).resolve().parent.name:  # it may be installed
+                continue
+            if self._running or self.is_idle or not self._have_tests_begun or _is_importing():
+                self._affect_all(f"{file} has changed, and the tests have opened it")
+            self._left_behind[Mark(file, file, is_for_requests=False)] = None
+
+    def _affect_all(self, reason: str) -> None:
+        self._reason_for_all = self._reason_for_all or reason
 
     def _note_template(self, name: str) -> None:
         for file, edit in self._impact.templates.items():
@@ -177,7 +226,7 @@ class Watch:
     def _check_imports(self) -> None:
         """Look for a newly imported module from which an edit escapes, or that lacks its marks.
 
-        A module has none if it was imported early, compiled by another tool, or taken from a different copy.
+        A module has none if it was compiled by another tool, or taken from a different copy.
         """
         for name in sorted(set(sys.modules) - self._checked_modules):
             self._checked_modules.add(name)
@@ -187,7 +236,7 @@ class Watch:
                 reason = self._impact.reasons_on_import.get(file, "")
                 if not reason and not inspect.getattr_static(module, MARKS, None):
                     reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
-                self._reason_for_all = self._reason_for_all or reason
+                self._affect_all(reason)
 
     def _files_of(self, module: str, origin: Path) -> list[str]:
         """Return the affected files of which a module may be the original or an installed copy."""

@@ -1,0 +1,150 @@
+"""An entry accepts one race, whichever test shows it, and no other."""
+
+import random
+from dataclasses import replace
+
+import pytest
+
+from fencepost.base.call_sites import CallSite
+from fencepost.findings.accepted import parse, render
+from fencepost.findings.kinds import Symptom
+from fencepost.findings.locations import location_of
+from fencepost.web.data.findings import Scenario
+from fencepost.web.explanation.fingerprints import fingerprint_of
+from tests.web.reporting.samples import accepting, examined, race, report_of, results_of, text_of, whole_suite
+
+pytestmark = pytest.mark.unit
+
+HARMS = [
+    None,
+    {},
+    {"affects": frozenset({"product.stock", "product.sales"})},
+    {"symptom": Symptom.ACCEPTED_TWICE},
+    {"symptom": Symptom.EFFECT_TWICE, "subject": "charge", "affects": frozenset({"charge"})},
+]
+"""What one race can do with the rows of a test."""
+
+
+def stored(entries):
+    return parse(render(replace(entry, reason=entry.reason or "known") for entry in entries))
+
+
+class Suite:
+    """Four endpoints with three tests each. They share two functions, and the last endpoint takes a lock."""
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.functions = {f"POST /{name}": rng.choice(["debit", "credit"]) for name in "abcd"}
+        self.code = {endpoint: f"the code of {endpoint}" for endpoint in self.functions}
+        self.locked = {"POST /d"}
+        self.harms = {
+            endpoint: {f"test_shop.py::test_{endpoint[-1]}{n}": rng.choice(HARMS if n else HARMS[1:]) for n in range(3)}
+            for endpoint in self.functions
+        }
+
+    def run(self, entries=(), *, is_shuffled=False):
+        """Return the report of a run, in which the first request of each endpoint stands in for the others."""
+        results = results_of()
+        for endpoint, harms in self.harms.items():
+            test = self.rng.choice(list(harms)) if is_shuffled else min(harms)
+            results.endpoints[endpoint] = replace(examined(), writing_tests=set(harms), examined_tests={test})
+            if harms[test] is not None and endpoint not in self.locked:
+                origin = {"endpoints": [endpoint], "test": test, "fingerprint": self.code[endpoint]}
+                results.findings.append(race(self.functions[endpoint], **origin, **harms[test]))
+        outcomes = {test: True for harms in self.harms.values() for test in harms}
+        return report_of(results, entries, whole_suite(outcomes=outcomes))
+
+    def accept(self, entries=(), **order):
+        return parse(render(self.run(entries, **order).acceptance.updated_entries(with_notes=False)))
+
+
+@pytest.mark.parametrize("seed", range(100))
+def test_no_order_and_no_rename_makes_a_race_new_but_a_lost_lock_does(seed):
+    suite = Suite(random.Random(seed))
+    entries = stored(suite.accept())
+    for _ in range(4):
+        assert suite.run(entries, is_shuffled=True).failing == []
+        entries = suite.accept(entries, is_shuffled=True)
+        assert {entry.reason for entry in entries} == {"known"}
+        assert suite.run(entries).failing == []
+
+    suite.functions = {endpoint: name.replace("debit", "withdraw") for endpoint, name in suite.functions.items()}
+    assert suite.run(entries, is_shuffled=True).failing == []
+    entries = suite.accept(entries, is_shuffled=True)
+    suite.locked = set()
+    assert [cause.endpoints for cause in suite.run(entries).failing] == [["POST /d"]]
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {},
+        {"test": "test_shop.py::test_other", "fingerprint": "edited"},
+        {"other_test": "test_shop.py::test_other", "endpoints": ["POST /buy", "PUT /new"]},
+    ],
+    ids=["its own test", "edited code", "a new partner"],
+)
+def test_a_wider_harm_is_new_unless_only_the_test_differs(changes):
+    old = race(fingerprint="code")
+    assert report_of(results_of(replace(old, **HARMS[2], **changes)), stored(accepting(old))).failing
+
+
+@pytest.mark.parametrize("function", ["buy", "pay"])
+def test_the_innocent_partner_of_a_pair_is_not_accepted(function):
+    pair = race(scenario=Scenario.PAIR, endpoints=["POST /pay", "POST /buy"], guilty_endpoint="POST /buy")
+    entries = stored(accepting(pair))
+    assert report_of(results_of(race(function, endpoints=["POST /pay"])), entries).failing
+    assert not report_of(results_of(replace(pair, endpoints=["PUT /other", "POST /buy"])), entries).failing
+
+
+def test_a_pair_of_release_0_9_applies_at_its_place_and_follows_no_partner():
+    pair = race(scenario=Scenario.PAIR, endpoints=["POST /pay", "POST /buy"], guilty_endpoint="POST /buy")
+    entries = parse(render(accepting(pair)).replace('guilty = ["POST /buy"]', ""))
+    report = report_of(results_of(pair, race()), entries)
+    assert not report.failing
+    assert [each.guilty for each in report.acceptance.updated_entries(with_notes=False)] == [("POST /buy",)]
+    assert report_of(results_of(race("pay")), entries).failing
+
+
+@pytest.mark.parametrize(("fingerprint", "is_accepted"), [("middleware", True), ("another caller", False)])
+def test_any_get_stands_in_for_one_with_the_same_code(fingerprint, is_accepted):
+    entries = stored(accepting(race(endpoints=["GET /a"], fingerprint="middleware")))
+    found = race(endpoints=["GET /b"], fingerprint=fingerprint)
+    results = results_of(found, endpoints={"GET /a": examined()})
+    assert report_of(results, entries).acceptance.accepts(found) == is_accepted
+
+
+def test_a_likely_entry_is_named_and_hands_over_its_reason():
+    entries = stored(accepting(race("rent", fingerprint="old")))
+    report = report_of(results_of(race("hire", fingerprint="edited")), entries)
+    assert report.failing
+    assert "this may be what is accepted in shop/views.py::rent" in text_of(report)
+    updated = report.acceptance.updated_entries(with_notes=False)
+    assert [(each.key.place, each.reason) for each in updated] == [("shop/views.py::hire", "known")]
+
+
+SOURCE = """
+def debit(amount):
+    wallet = Wallet.objects.get(name=f"{USERS['ann']}'s")
+    wallet.save(amount)
+def pay(request):
+    debit(30)
+"""
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_same"),
+    [
+        ("", "", True),
+        ("debit", "withdraw", True),
+        ("(30)", "( 30 )  # cents", True),
+        ("30", "1", False),
+        ("save", "delete", False),
+    ],
+)
+def test_a_fingerprint_is_that_of_the_code_in_every_release(tmp_path, old, new, is_same):
+    path = tmp_path / "views.py"
+    path.write_text(SOURCE.replace(old, new))
+    read, write, call = (CallSite(str(path), line, "") for line in (3, 4, 6))
+    fingerprint = fingerprint_of(location_of(write), [(read, call), (write, call)], location_of(read))
+    assert (fingerprint == "fe3505752f") == is_same
