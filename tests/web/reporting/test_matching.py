@@ -97,6 +97,14 @@ def test_the_innocent_partner_of_a_pair_is_not_accepted(function):
     assert not report_of(results_of(replace(pair, endpoints=["PUT /other", "POST /buy"])), entries).failing
 
 
+@pytest.mark.parametrize("others", [[], [race("pay", affects=frozenset({"product.price"}))]])
+def test_a_pair_stays_accepted_if_the_other_request_gets_the_blame(others):
+    def blaming(name):
+        return race(name, scenario=Scenario.PAIR, endpoints=["POST /buy", "POST /pay"], guilty_endpoint=f"POST /{name}")
+
+    assert not report_of(results_of(blaming("pay"), *others), stored(accepting(blaming("buy"), *others))).failing
+
+
 def test_a_pair_of_release_0_9_applies_at_its_place_and_follows_no_partner():
     pair = race(scenario=Scenario.PAIR, endpoints=["POST /pay", "POST /buy"], guilty_endpoint="POST /buy")
     entries = parse(render(accepting(pair)).replace('guilty = ["POST /buy"]', ""))

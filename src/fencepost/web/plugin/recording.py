@@ -36,6 +36,7 @@ class RecordingHooks:
         self._path = path
         self._options = options
         self._watch = watch
+        self._needs_hooks = watch is None or not watch.stays_idle
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
@@ -50,7 +51,8 @@ class RecordingHooks:
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
             self._service = self._resources.enter_context(contextlib.closing(Channel.connect(path)))
-            self._resources.enter_context(self._recorder.installed())
+            if self._needs_hooks:
+                self._resources.enter_context(self._recorder.installed())
 
     def close(self) -> None:
         self._service = None
@@ -84,7 +86,7 @@ class RecordingHooks:
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
         self._recorder.is_in_fixture = False
         try:
-            with self._recorder.watching(item):
+            with self._recorder.watching(item) if self._needs_hooks else contextlib.nullcontext():
                 return (yield)
         finally:
             self._recorder.is_in_fixture = True

@@ -108,9 +108,11 @@ class Matching:
         keys = set()
         vouched_for = [each for each in self.found.get(entry.key, ()) if each.is_harmful != entry.is_note]
         for key, findings in self.found.items():
-            if key._replace(place=entry.key.place) != entry.key or any(key == each.key for each in self._entries):
+            if key._replace(place=entry.key.place) != entry.key or key == entry.key:
                 continue
-            heirs = [each for each in findings if self._may_replace(each, entry)]
+            own = next((each for each in self._entries if each.key == key), None)
+            unaccepted = [each for each in findings if own is None or self.objection(own, each)]
+            heirs = [each for each in unaccepted if self._may_replace(each, entry)]
             if heirs and not any(_overlap(one, other) for one in heirs for other in vouched_for):
                 keys.add(key)
                 vouched_for += heirs

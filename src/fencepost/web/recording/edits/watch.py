@@ -35,6 +35,7 @@ class Watch:
     """A finder for ``sys.meta_path``, and a pytest plugin. Install it as early as possible."""
 
     def __init__(self, root: Path, impact: Impact) -> None:
+        self.stays_idle = impact.is_idle and not impact.files
         self._root = root
         self._impact = impact
         self._reason_for_all = impact.reason_for_all
@@ -126,7 +127,8 @@ class Watch:
 
     def end_test(self, item: pytest.Item, test: str, results: Results) -> set[RequestTrace]:
         """Return the units of a test that no edit affects, and take their endpoints out of its results."""
-        self._check_imports()
+        if self._files:
+            self._check_imports()
         marks = self._marks
         edit_of_test = self._edit_of_test(item)
         has_marks = bool(self._left_behind) or any(marks.values())
