@@ -38,7 +38,6 @@ class Circumstances:
     has_outer_join: bool = False
     is_loaded: bool = False
     """Whether the row to lock has been read before."""
-    allows_relative_update: bool = True
     has_several_rows: bool = False
     """Whether several rows of one table are to be locked."""
     new_lock_order: Sequence[str] = ()
@@ -73,7 +72,7 @@ _TERMS = {
         relative_update="an F() expression and save(update_fields=...)",
         transaction="transaction.atomic()",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
-        deferral="from transaction.on_commit()",
+        deferral="after that block, or from transaction.on_commit()",
         catch_duplicate="catch the IntegrityError outside a transaction.atomic() around the write",
     ),
     DataLayer.SQLALCHEMY: _Terms(
@@ -243,7 +242,7 @@ def in_terms_of(layer: DataLayer | None, text: str, circumstances: Circumstances
     return text.format(
         provisos=provisos,
         and_defer=and_defer,
-        or_relative_update=alternative if circumstances.allows_relative_update and not provisos else "",
+        or_relative_update="" if provisos else alternative,
         **asdict(terms),
         **fields,
     )

@@ -183,11 +183,19 @@ def _inversions(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
         needed_at = next((place for place, each in enumerate(theirs) if conflict(writes, each)), None)
         if needed_at is None:
             continue
-        taken = (footprints.writes_of(each) for each in own[:index])
-        if needed_at < furthest and not any(conflict(theirs[needed_at], each) for each in taken):
-            names = frozenset(access.region.name for access in writes)
-            yield Window(step.actor, index, Promise.SECOND_LOCK, (_stack_of(step) or (step.actor, index), names))
+        taken = frozenset(access for each in own[:index] for access in footprints.writes_of(each))
+        code = _stack_of(step) or (step.actor, index), frozenset(access.region.name for access in writes)
+        if needed_at < furthest and not conflict(theirs[needed_at], taken):
+            yield Window(step.actor, index, Promise.SECOND_LOCK, code)
+        elif _continues_loop(step, own[:index]) and conflict(theirs[needed_at], taken) and not conflict(writes, taken):
+            # This actor holds b and wants a, and the other one locks both in one statement. That may get a before it
+            # waits for b. It depends on the order within the statement, so each actor gets its own turn.
+            yield Window(step.actor, index, Promise.SECOND_LOCK, (step.actor, code))
         furthest = max(furthest, needed_at)
+
+
+def _continues_loop(step: Step, earlier: Sequence[Step]) -> bool:
+    return bool(_stack_of(step)) and _stack_of(step) in map(_stack_of, earlier)
 
 
 def _with_guards(windows: Sequence[Window], own: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:

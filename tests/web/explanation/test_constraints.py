@@ -6,7 +6,7 @@ from fencepost.base.call_sites import CallSite
 from fencepost.storage.sql.catalog import Column, ForeignKey, Table
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import words_in
-from fencepost.web.explanation.fixes.constraints import constraint_for, is_skippable
+from fencepost.web.explanation.fixes.constraints import constraint_for, is_skippable, looks_into_result
 
 pytestmark = pytest.mark.unit
 
@@ -107,3 +107,21 @@ def test_a_check_that_some_requests_skip_is_no_constraint(tmp_path, first, secon
     path = tmp_path / "views.py"
     path.write_text(f"def view(email):\n {first}\n {second}\n create()\n")
     assert is_skippable((CallSite(str(path), 3, "view"),), (CallSite(str(path), 4, "view"),)) is expected
+
+
+@pytest.mark.parametrize(
+    ("check", "then", "expected"),
+    [
+        ("if q.exists(): return", "pass", False),
+        ("if q.count() > 0: return", "pass", False),
+        ("row = q.where(T.email == email).first()", "if row is not None: return row.id", False),
+        ("if q.count() >= show.seats: return", "pass", True),
+        ("row = q.first()", "if row and not row.has_expired(): return", True),
+        ("rows = list(q)", "is_recent = any(row.at > yesterday for row in rows)", True),
+        ("if any(row.at > yesterday for row in q): return", "pass", True),
+    ],
+)
+def test_a_check_that_may_pass_although_it_finds_a_row_is_no_constraint(tmp_path, check, then, expected):
+    path = tmp_path / "views.py"
+    path.write_text(f"def view(email):\n {check}\n {then}\n create()\n")
+    assert looks_into_result((CallSite(str(path), 2, "view"),), (CallSite(str(path), 4, "view"),)) is expected

@@ -72,6 +72,13 @@ def test_accepting_writes_the_findings_but_not_the_notes_and_passes():
     assert "accepted: added 1 in accepted.toml" in text_of(report)
 
 
+@pytest.mark.parametrize("verbose", [False, True])
+def test_a_survey_shows_each_error_that_it_accepts_once(verbose):
+    with_reason(race("old"))
+    text = text_of(accept(results_of(race("old"), race()), verbose=verbose))
+    assert text.count("error[lost-update]") == text.count("POST /buy shows") == text.count("help: lock the row") == 1
+
+
 def test_an_entry_does_not_depend_on_the_line_the_scenario_or_the_test():
     other = race(symptom=Symptom.APPLIED_TWICE, line=99, scenario=Scenario.TWO_USERS, test=OTHER_TEST)
     with_reason(race())

@@ -37,10 +37,11 @@ def output_of_waiting(seconds, *, is_terminal):
     return stream.getvalue()
 
 
-def test_a_log_gets_ever_fewer_lines_and_no_headline():
+def test_a_log_gets_ever_fewer_lines_and_the_headlines_only_of_a_long_run():
     output = output_of_waiting(800, is_terminal=False)
     assert re.findall(r"\((\d+) s\)", output) == ["30", "60", "120", "240", "480", "780"]
-    assert "POST /buy" not in output
+    assert output.count("so far: POST /buy shows") == 1
+    assert output_of_waiting(20, is_terminal=False) == ""
 
 
 def test_a_terminal_gets_each_finding_once():

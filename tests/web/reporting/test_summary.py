@@ -267,3 +267,10 @@ def test_a_task_or_a_command_that_never_writes_is_listed(kind):
     with recorder.record(Call(kind, "sweep", print)):
         pass
     assert f"does not write to the database in any test: {kind} sweep" in text_of(report_of(recorder.results))
+
+
+def test_only_a_long_run_says_where_its_time_has_gone():
+    assert "slow:" not in text_of(report_of(results_of(durations_s={"POST /a": 9}, migrations_s=3)))
+    text = text_of(report_of(results_of(durations_s={"a": 10, "b": 100, "c": 60, "d": 30}, migrations_s=45)))
+    assert "of 200 s in replays, the most went to b (50%), c (30%) and d (15%)" in text
+    assert "took 45 s; --no-migrations skips" in text

@@ -86,3 +86,14 @@ def test_a_function_that_cannot_be_replayed_is_listed_unless_a_caller_has_made_a
     results = results_of(endpoints={"f": function}, examined_runs=[run("fR", NONE)])
     leave_to_callers(results)
     assert ("f" in results.endpoints) is is_listed
+
+
+@pytest.mark.unit
+@pytest.mark.parametrize("protection", [POSSIBLE, CERTAIN])
+@pytest.mark.parametrize(("column", "is_error"), [("product.stock", True), ("product.views", False)])
+def test_a_caller_whose_own_race_does_the_same_harm_vouches_for_nothing(protection, column, is_error):
+    of_function = race(direct_calls=[DirectCall("f", frozenset({write("f")}))])
+    of_caller = race(endpoints=["R"], affects=frozenset({column}), rule=Rule.NO_EVIDENCE)
+    results = results_of(of_function, of_caller, examined_runs=[run("fR", protection)])
+    leave_to_callers(results)
+    assert any(finding.is_harmful for finding in results.findings) == is_error

@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Refusal, Schedule
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.rules import EXCUSES, Evidence, Rank, Rule
-from fencepost.web.data.writes import DirectCall
+from fencepost.web.data.writes import DirectCall, Use
 
 
 class Scenario(Enum):
@@ -90,6 +90,8 @@ class Finding:
     schedule: Schedule
     former: Sequence[FormerIdentity] = ()
     direct_calls: Sequence[DirectCall] = ()
+    lost_inserts: frozenset[Use] = frozenset()
+    """The innermost lines of the inserts that a crash has lost, if it has lost nothing else, and no input."""
     contention: str = ""
     """How the rows of the test were changed to make the requests compete: ``two users with t.stock set to 1``."""
     regression_test: str = ""

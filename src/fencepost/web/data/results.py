@@ -263,6 +263,12 @@ class Results:
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """The invariants that fail for some request even without a race or a crash, each with an example."""
     examined_runs: list[ExaminedRun] = field(default_factory=list)
+    uses_of_gets: set[Use] = field(default_factory=set)
+    """The innermost lines of the statements of all requests that are meant only to read."""
+    durations_s: dict[str, float] = field(default_factory=dict)
+    """How long the examiners have worked on each endpoint. The two of a pair share its time."""
+    migrations_s: float = 0
+    """The longest wait for Django to create the tables of a copy."""
 
     @property
     def is_complete(self) -> bool:
@@ -317,6 +323,10 @@ class Results:
         self.excluded |= other.excluded
         self.excluded_writes |= other.excluded_writes
         self.examined_runs += other.examined_runs
+        self.uses_of_gets |= other.uses_of_gets
+        for name, seconds in other.durations_s.items():
+            self.durations_s[name] = self.durations_s.get(name, 0) + seconds
+        self.migrations_s = max(self.migrations_s, other.migrations_s)
         self.edits.add(other.edits)
         self.pairs.add(other.pairs)
         self.fixes = Fixes({**self.fixes.found, **other.fixes.found}, {**self.fixes.rejected, **other.fixes.rejected})

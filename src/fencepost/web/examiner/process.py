@@ -4,6 +4,7 @@ import contextlib
 import signal
 import sys
 import tempfile
+import time
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -20,6 +21,7 @@ from fencepost.web.data.jobs import Advance, FreeMemory, Job, JobState, Review
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import add_secret_settings
+from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.results import Results
 from fencepost.web.examiner.examination import Examination
 from fencepost.web.examiner.obstacles import as_obstacle
@@ -86,7 +88,10 @@ class Examiner:
 
     def _stages(self, job: Job, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> _Stages:
         first, *others = replayers[: len(job.requests)]
+        began = time.monotonic()
         copy = workspace.copy_for(first)
+        if first.recording.orm is OrmName.DJANGO:
+            state.results.migrations_s = time.monotonic() - began
         state.results.caveats.update(copy.caveats, kernel.caveats())
         for replayer in (first, *others):
             workspace.prepare(replayer, copy)

@@ -1,136 +1,133 @@
-"""Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
+"""Puts the advice for a finding into words. ``fixes/candidates.py`` says which steps the runs of a race support."""
 
-import ast
-import functools
-import linecache
-import math
 import re
 from dataclasses import replace
 
-from fencepost.base.call_sites import CallSite
+from fencepost.base.call_sites import CallStack
 from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
+from fencepost.findings.locations import location_of
+from fencepost.findings.paths import short_path
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
+from fencepost.web.data.edits import UniqueConstraint
+from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import OrmName
-from fencepost.web.execution.call_sites import name_of
-from fencepost.web.execution.changes import ChangeType
+from fencepost.web.execution.call_sites import application_sites, definition_around, without_overrides
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.fixes.constraints import constraint_against
-from fencepost.web.explanation.places import ReadWindow, SoloStep, is_held, is_lock
+from fencepost.web.explanation.blame import enclosing_lines
+from fencepost.web.explanation.fixes.candidates import Lock, NarrowSave, Way, candidates_for
+from fencepost.web.explanation.places import ReadWindow, data_writes, is_lock
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.triage.failures import Failure, FailureCause
-from fencepost.web.triage.harm import THE_CACHE, Harm
-from fencepost.web.triage.values import lookups
+from fencepost.web.triage.failures import Failure, FailureCause, failure_of, locked_by
+from fencepost.web.triage.harm import THE_CACHE
 
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
-_FIXED_BY_LOCK = (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT, Kind.RACE_CONDITION, Kind.LOST_EFFECT)
 _OUTER_JOIN = re.compile(r"\b(LEFT|RIGHT|FULL|OUTER)\s+JOIN\b", re.IGNORECASE)
 
-_GIVEN = (
-    "the instance that is passed to {function}() may be stale; "
-    "first load it again with {reload}, and use only those values{provisos}"
-)
-_STALE_CHECK = "read {table} with {lock} before the check{provisos}"
-_MISSING_ROW = "before the check of {table}, lock a parent row where it is first read, with {lock}{provisos}"
-_NOT_UNIQUE = "add a unique constraint on {key}, and {catch_duplicate}"
-_STALE_ROW = "read the row of {table} with {lock}{provisos}"
-_COMMITS_BETWEEN = "; do not commit between the read and the write"
-_RELEASED = "the lock is released before the write; keep the read and the write in one transaction{and_defer}"
-_TOO_LATE = "the lock is taken only after the read; read again with {lock}, and use only those values"
-_LOCKS_NOTHING = "a lock holds only the rows that exist, so it does not keep out a new one; {step}"
-_STALE_DESPITE_LOCK = (
-    "the lock that is held during the read does not keep the other request out; "
-    "have both lock the same row, such as the one that is read"
-)
-_WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
-_TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both{and_defer}"
 _IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
-_FOR_FAILURES = {
-    FailureCause.DEADLOCK: "take the locks in the same order everywhere; sort the rows of one table by their key",
-    FailureCause.ABORTED: "catch the error, and run the whole transaction again",
-    FailureCause.STALE_ROW: "read the row with {lock} from the start, and handle the case that it has changed or gone",
+_LOCKS = {
+    Way.IN_READ: "read {table} with {lock}{read}",
+    Way.BEFORE_READ: "lock the row of {table} with {lock} before the read{read}",
 }
+_RELOAD = "{function}() may get a stale row of {table}; first load it again with {reload}, and use only those values"
+_TRY_FIXES = "the runs support no single step, but --fencepost-try-fixes tries the usual ones"
 
 
-def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow | None, orm: OrmName) -> str:
-    harm = race.harm
-    layer = _LAYERS[orm]
-    circumstances = _circumstances(window, orm) if window else Circumstances(allows_relative_update=False)
-    is_duplicate = harm.symptom is Symptom.DUPLICATE_ROWS and any(lookups(race.baseline.alone[0], harm.subject))
-    if is_duplicate or (window and anomaly is not Anomaly.UNHANDLED_REFUSAL and _inserts_what_it_missed(window)):
-        anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
-    if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL and _has_no_row_to_lock(window):
-        kind = Kind.CHECK_THEN_ACT  # the texts for the other kinds say to lock the row that is read
-        anomaly = Anomaly.PREDICATE_WRITE_SKEW
-    if window is None or kind not in _FIXED_BY_LOCK or anomaly is Anomaly.UNHANDLED_REFUSAL:
-        return _usual_step(kind, anomaly, harm, layer, circumstances)
-
-    advice = _step_for_window(race, kind, anomaly, window, circumstances)
-    on_locks = _advice_on_locks(window)
-    if not on_locks and kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
-        return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
-    stack = window.read.request.stack
-    if stack and _is_definition(stack[0]):  # the replay of a direct call loads the arguments there
-        advice = in_terms_of(layer, _GIVEN, circumstances, function=name_of(stack[0]))
-    elif on_locks:
-        circumstances = replace(circumstances, is_loaded=True, has_transaction=True)
-        step = _step_for_new_row(race, window, circumstances) if on_locks == _LOCKS_NOTHING else ""
-        return in_terms_of(layer, on_locks, circumstances, step=step)
-    # SQLAlchemy begins a transaction by itself, so only a commit can release the lock too early.
-    commits_between = orm is OrmName.SQLALCHEMY and window.read.committed < window.act.index
-    return advice + _COMMITS_BETWEEN if commits_between and window.act.statement else advice
-
-
-def _usual_step(kind: Kind, anomaly: Anomaly, harm: Harm, layer: DataLayer, circumstances: Circumstances) -> str:
-    effect = f"`{harm.subject}`"
-    return remedy_for(
-        kind, layer, anomaly=anomaly, trigger=Trigger.CONCURRENCY, effect=effect, circumstances=circumstances
-    )
-
-
-def _step_for_window(
-    race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: ReadWindow, circumstances: Circumstances
+def advice_for_race(
+    race: HarmfulRace, scenario: Scenario, kind: Kind, anomaly: Anomaly, window: ReadWindow | None
 ) -> str:
-    """Return the one step that suits a stale read. A lock comes before a relative update, since it always works."""
     layer = _LAYERS[race.baseline.recording.orm]
-    if kind is Kind.LOST_UPDATE:
-        return in_terms_of(layer, _STALE_ROW, circumstances, table=_stale_table(race, window))
-    if kind is not Kind.CHECK_THEN_ACT or anomaly is Anomaly.STALE_SUBQUERY:
-        return _usual_step(kind, anomaly, race.harm, layer, circumstances)
-    if anomaly is Anomaly.PREDICATE_WRITE_SKEW:
-        return _step_for_new_row(race, window, circumstances)
-    return in_terms_of(layer, _STALE_CHECK, circumstances, table=_stale_table(race, window))
+    failure = failure_of(race.run) if race.harm.is_exception else None
+    if failure and (advice := _advice_for_failure(failure, layer)):
+        return advice
+    if kind is Kind.DUPLICATE_EFFECT or (kind, anomaly) == (Kind.CHECK_THEN_ACT, Anomaly.STALE_SUBQUERY):
+        return remedy_for(kind, layer, anomaly=anomaly, trigger=Trigger.CONCURRENCY, effect=f"`{race.harm.subject}`")
+    if window is None:
+        return f"make all steps of the request that concern {race.harm.subject} atomic; {_TRY_FIXES}"
+
+    for candidate in candidates_for(race, scenario, window):
+        match candidate:
+            case UniqueConstraint():
+                step = in_terms_of(layer, "{step}, and {catch_duplicate}", step=candidate.instruction)
+                return _flaw_of_lock(window) + step
+            case NarrowSave(write, columns):
+                line = _at(without_overrides(write.request.stack))
+                return f"pass update_fields to the save(){line}, which writes back {listed(sorted(columns))} unchanged"
+            case Lock(way=Way()):
+                if step := _describe_lock(candidate, race):
+                    return _flaw_of_lock(window) + step + ("; handle the case that the row is gone" if failure else "")
+    read, act = _lines_of(window)
+    tables = listed(sorted(window.read.effects.tables))
+    step = "write" if window.act.statement else "call"
+    return f"{_flaw_of_lock(window)}make the read of {tables}{read} and the {step}{act} atomic; {_TRY_FIXES}"
 
 
-def _step_for_new_row(race: HarmfulRace, window: ReadWindow, circumstances: Circumstances) -> str:
-    """Return how to keep out a row that a check has not found: with a constraint, or else by a lock on its parent."""
-    layer = _LAYERS[race.baseline.recording.orm]
-    name = _stale_table(race, window)
-    constraint = constraint_against(race, window)
-    if constraint and not constraint.foldings:
-        condition = f" where {constraint.condition}" if constraint.condition else ""
-        return in_terms_of(layer, _NOT_UNIQUE, key=f"{name} ({', '.join(constraint.columns)}){condition}")
-    table = window.alone.testbed.seed.catalog.tables.get(name)
-    has_no_parent = table is not None and not table.foreign_keys
-    if constraint or (has_no_parent and window.read.has_found_nothing):
-        return in_terms_of(layer, _NOT_UNIQUE, key=f"what the check looks for in {name}")
-    return in_terms_of(layer, _MISSING_ROW, circumstances, table=name)
-
-
-def _stale_table(race: HarmfulRace, window: ReadWindow) -> str:
-    tables = window.read.effects.tables
-    return race.harm.subject if race.harm.subject in tables else listed(sorted(tables))
-
-
-def advice_for_failure(failure: Failure, orm: OrmName) -> str:
+def _advice_for_failure(failure: Failure, layer: DataLayer) -> str:
+    """Return how to handle or avoid a refusal of the database, or an empty string if that takes a lock."""
     if failure.cause is FailureCause.DUPLICATE_KEY:
-        return remedy_for(Kind.CHECK_THEN_ACT, _LAYERS[orm], anomaly=Anomaly.UNHANDLED_REFUSAL)
-    return in_terms_of(_LAYERS[orm], _FOR_FAILURES[failure.cause])
+        return remedy_for(Kind.CHECK_THEN_ACT, layer, anomaly=Anomaly.UNHANDLED_REFUSAL)
+    if failure.cause is FailureCause.STALE_ROW:
+        return ""
+    match sorted({locked_by(order.held) for order in failure.lock_orders}):
+        case [table]:
+            return f"lock the rows of {table} in the same order everywhere, such as that of their keys"
+        case [one, other]:
+            return f"let both requests lock {one} before {other}, or both the other way round"
+    return "catch the error, and run the whole transaction again"
+
+
+def _describe_lock(lock: Lock, race: HarmfulRace) -> str:
+    """Return the step that takes a lock, or an empty string if the project has no line for it."""
+    window = lock.window
+    orm = race.baseline.recording.orm
+    circumstances = _circumstances(lock, orm)
+    read, act = _lines_of(window)
+    if is_lock(window.read) and lock.way is Way.IN_READ:
+        text = "the lock is released before the write; keep the read{read} and the write{act} in one transaction"
+    elif lock.way and read and not _loads_argument(window.read):
+        text = _LOCKS[lock.way]
+        if not circumstances.has_transaction:
+            text += ", and commit only after the write" + ("" if act == read else "{act}")
+    elif lock.way is Way.IN_READ and act:  # a library or a caller has loaded the instance
+        text = _RELOAD
+    else:
+        return ""
+    text += "{others}{provisos}"
+    others = ""
+    if lock.further:
+        others += f"; also lock the row of {lock.further.table} for the read{_lines_of(lock.further.window)[0]}"
+    if lock.is_for_both:
+        others += f"; take the same lock in {race.baseline.parts[1 - window.actor].replayer.recording.endpoint}"
+    function = window.place.location.function if window.place.location else "the view"
+    fields = {"table": lock.table, "read": read, "act": act, "function": function, "others": others}
+    return in_terms_of(_LAYERS[orm], text, circumstances, **fields)
+
+
+def _flaw_of_lock(window: ReadWindow) -> str:
+    """Return a clause on why a lock that the request takes on the tables of a read does not protect it."""
+    read = window.read
+    earlier = [each for each in window.alone.statements if each.began < window.act.index]
+    locks = [each for each in earlier if is_lock(each) and each.effects.tables & read.effects.tables]
+    if locks and (read.has_found_nothing or all(each.has_found_nothing for each in locks)):
+        return "a lock holds only the rows that exist, so it does not keep out a new one; "
+    return "the lock is taken only after the read; " if locks and locks[0].began > read.began else ""
+
+
+def _lines_of(window: ReadWindow) -> tuple[str, str]:
+    """Return where the read and the act are, within one function if possible."""
+    read, act = window.read.request.stack, without_overrides(window.act.stack)
+    lines = enclosing_lines(read, window.act.stack)
+    return (_at(lines[:1]), _at(lines[1:])) if lines and lines[0] != lines[1] else (_at(read), _at(act))
+
+
+def _at(stack: CallStack) -> str:
+    sites = application_sites(stack)
+    return f" at {short_path(sites[0].path)}:{sites[0].line}" if sites else ""
 
 
 def advice_for_early_start(orm: OrmName) -> str:
@@ -138,7 +135,7 @@ def advice_for_early_start(orm: OrmName) -> str:
     return f"enqueue the task only after the last write has been committed{means}"
 
 
-def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[SoloStep, SoloStep] | None, orm: OrmName) -> str:
+def advice_for_crash(crash: HarmfulCrash, kind: Kind, orm: OrmName) -> str:
     harm = crash.harm
     if harm.subject == THE_CACHE:
         return "give the entry in the cache, or the key in Redis, a timeout"
@@ -149,64 +146,34 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[SoloStep, Sol
         kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
     layer = _LAYERS[orm]
     circumstances = _with_new_transaction(crash.once, orm)
-    advice = remedy_for(kind, layer, trigger=Trigger.KILL, effect=f"`{harm.subject}`", circumstances=circumstances)
-    # SQLAlchemy has a transaction for each write, and the usual text for it already says to commit only once.
-    has_transactions = steps and all(_is_in_transaction(step.statement, crash.once) for step in steps)
-    if kind is Kind.PARTIAL_WRITE and orm is OrmName.DJANGO and has_transactions:
-        advice = in_terms_of(layer, _TWO_TRANSACTIONS, circumstances)
-    return "store a time with the flag, and let it expire" if harm.is_stuck else advice
+    if harm.is_stuck:
+        return "store a time with the flag, and let it expire"
+    writes = [each.request.stack for each in data_writes(crash.once) if application_sites(each.request.stack)]
+    if kind is Kind.PARTIAL_WRITE and len(writes) > 1 and (lines := enclosing_lines(writes[0], writes[-1])):
+        text = "make all writes of {function}() in {transaction}{and_defer}"
+        return in_terms_of(layer, text, circumstances, function=location_of(lines[0]).function)
+    return remedy_for(kind, layer, trigger=Trigger.KILL, effect=f"`{harm.subject}`", circumstances=circumstances)
 
 
-def _circumstances(window: ReadWindow, orm: OrmName) -> Circumstances:
-    read = window.read
-    alone = window.alone
-    has_transaction = _is_in_transaction(read, alone) and read.committed >= window.act.index
+def _circumstances(lock: Lock, orm: OrmName) -> Circumstances:
+    read, alone = lock.window.read, lock.window.alone
+    has_transaction = _is_in_transaction(read, alone) and read.committed >= lock.window.act.index
     earlier = [each for each in alone.statements if each.began < read.began and not each.effects.writes]
-    rows = {
-        (change.table, change.row) for change in alone.changes if change.row and change.table in read.effects.tables
-    }
-    has_several_rows = len(rows) > len({table for table, _ in rows})
+    changed_rows = {change.row for change in alone.changes if change.row and change.table == lock.table}
     return replace(
         Circumstances(has_transaction=True) if has_transaction else _with_new_transaction(alone, orm),
-        has_outer_join=bool(_OUTER_JOIN.search(read.request.text)),
-        is_loaded=any(each.effects.tables & read.effects.tables for each in earlier),
-        allows_relative_update=False,
-        has_several_rows=has_several_rows,
-        new_lock_order=_new_lock_order(window),
+        has_outer_join=lock.way is Way.IN_READ and bool(_OUTER_JOIN.search(read.request.text)),
+        is_loaded=lock.table in read.effects.tables and any(lock.table in each.effects.tables for each in earlier),
+        has_several_rows=len(changed_rows) > 1,
+        new_lock_order=_new_lock_order(lock),
     )
 
 
-def _inserts_what_it_missed(window: ReadWindow) -> bool:
-    """Return whether the check depends on the absence of a row, which cannot be locked."""
-    write = window.act.statement
-    return bool(write and write.effects.inserts and write.effects.written_tables & window.read.effects.tables)
-
-
-def _has_no_row_to_lock(window: ReadWindow) -> bool:
-    """Return whether the read finds no row, and the request goes on to insert one."""
-    return window.read.has_found_nothing and _inserts_after_read(window, before=math.inf)
-
-
-def _inserts_after_read(window: ReadWindow, before: float) -> bool:
-    read = window.read
-    later = [each for each in window.alone.statements if read.began < each.began < before]
-    return any(region.name in read.effects.tables for each in later for region in each.effects.inserts)
-
-
-def _locks_nothing(lock: Statement, window: ReadWindow) -> bool:
-    """Return whether a lock would find no row at the time of the read, as in ``update_or_create()`` of a new row."""
-    if lock.effects.advisory_locks:
-        return False
-    has_own_row = window.read.has_found_nothing and _inserts_after_read(window, before=lock.began)
-    return lock.has_found_nothing or has_own_row
-
-
-def _new_lock_order(window: ReadWindow) -> tuple[str, ...]:
-    """Return the table of the read and another one, if the request updates the other one in between."""
-    later = [each for each in window.alone.statements if each.began > window.read.began]
+def _new_lock_order(lock: Lock) -> tuple[str, ...]:
+    """Return the table to lock and another one, if the request now updates the other one first."""
+    later = [each for each in data_writes(lock.window.alone) if each.began > lock.window.read.began]
     updated = [name for each in later for name in sorted(region.name for region in each.effects.updates)]
-    own = next((table for table in updated if table in window.read.effects.tables), None)
-    return (own, updated[0]) if own and own != updated[0] else ()
+    return (lock.table, updated[0]) if lock.table in updated and lock.table != updated[0] else ()
 
 
 def _with_new_transaction(run: RequestRun, orm: OrmName) -> Circumstances:
@@ -228,55 +195,14 @@ def _with_new_transaction(run: RequestRun, orm: OrmName) -> Circumstances:
     )
 
 
-def _advice_on_locks(window: ReadWindow) -> str:
-    """Say why the locks that the request takes up to its write do not protect the read, if it takes any."""
-    read, act = window.read, window.act
-    locks = [each for each in window.alone.statements if each.began < act.index and is_lock(each)]
-    on_same_tables = [each for each in locks if each.effects.advisory_locks or _locked(each) & read.effects.tables]
-    earlier = [each for each in locks if each.began <= read.began and is_held(each, read.began)]
-    if on_same_tables and all(_locks_nothing(each, window) for each in on_same_tables):
-        return _LOCKS_NOTHING  # it would not help to take such a lock earlier, or to keep it longer
-    if any(each.began > read.began for each in on_same_tables) and read not in locks:
-        return _TOO_LATE
-    if not earlier:
-        return _RELEASED if on_same_tables else ""
-    if not window.held_locks:
-        return _RELEASED
-    if read in locks and act.statement and act.statement.effects.inserts:
-        return _LOCKS_NOTHING
-    return _STALE_DESPITE_LOCK
-
-
-def _locked(statement: Statement) -> set[str]:
-    return {region.name for region in statement.effects.locks}
-
-
-def _only_writes_back(harm: Harm, window: ReadWindow) -> bool:
-    """Return whether the request overwrites only cells that it does not change when it runs by itself."""
-    own = {change.cell for change in window.alone.changes}
-    lost = [change for change in harm.missing if change.table == harm.subject and change.verb is ChangeType.UPDATE]
-    return bool(lost) and not any(change.cell in own for change in lost)
-
-
 def _is_in_transaction(statement: Statement | None, run: RequestRun) -> bool:
     """Return whether the application has begun a transaction around a statement, and commits it."""
     ends = [each for each in run.statements if statement and each.ended == statement.committed]
     return any(end is not statement and end.request.text != AUTOMATIC_COMMIT for end in ends)
 
 
-def _is_definition(site: CallSite) -> bool:
-    """Return whether a line has the ``def`` of a function, and nothing of its body."""
-    function = _function_at(site)
+def _loads_argument(read: Statement) -> bool:
+    """Return whether a read is in the line of a ``def``, where the replay of a direct call loads the arguments."""
+    site = read.request.stack[0]
+    function = definition_around(site.path, site.line)
     return function is not None and site.line < function.body[0].lineno
-
-
-@functools.lru_cache(maxsize=256)
-def _function_at(site: CallSite) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
-    """Return the innermost function around a line."""
-    try:
-        module = ast.parse("".join(linecache.getlines(site.path)))
-    except (SyntaxError, ValueError):  # the lines of a template have the path of its file
-        return None
-    functions = [node for node in ast.walk(module) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
-    around = [node for node in functions if node.lineno <= site.line <= (node.end_lineno or node.lineno)]
-    return max(around, key=lambda node: node.lineno, default=None)

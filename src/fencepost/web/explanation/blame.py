@@ -60,6 +60,13 @@ def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: boo
     return Lines(one, other, other)
 
 
+def enclosing_lines(first: CallStack, second: CallStack) -> tuple[CallSite, CallSite] | None:
+    """Return the lines of two steps in the innermost function of the project that could put a block around both."""
+    ours, theirs = (application_sites(stack)[::-1] for stack in (first, second))
+    depth = _count_common_frames(ours, theirs)
+    return (ours[depth - 1], theirs[depth - 1]) if depth else None
+
+
 def _count_common_frames(ours: Sequence[CallSite], theirs: Sequence[CallSite]) -> int:
     """Count the outer frames that two stacks share.
 

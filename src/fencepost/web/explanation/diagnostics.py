@@ -14,15 +14,15 @@ from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
 from fencepost.web.data.units import Delivery, Retry
-from fencepost.web.data.writes import DirectCall
+from fencepost.web.data.writes import DirectCall, Use
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.call_sites import application_sites
+from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.replayer import Replayer
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.advice import (
     advice_for_crash,
     advice_for_early_start,
-    advice_for_failure,
     advice_for_race,
 )
 from fencepost.web.explanation.discrepancies import discrepancy, discrepancy_of_race
@@ -51,7 +51,8 @@ from fencepost.web.scenarios.protection import writes_in
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import Contention
 from fencepost.web.triage.failures import failure_of
-from fencepost.web.triage.harm import Harm
+from fencepost.web.triage.harm import Harm, tables_of
+from fencepost.web.triage.values import is_typed
 
 # A request that fails has told its client, so it has not swallowed the error.
 _UNHELPFUL = frozenset({Anomaly.UNKNOWN, Anomaly.SWALLOWED_ERROR})
@@ -104,10 +105,6 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
     evidence |= _about(harm, run)
     timeline = RequestTimeline(run, race.baseline.serial)
     found = discrepancy_of_race(race)
-    if failure:
-        advice = advice_for_failure(failure, recordings[0].orm)
-    else:
-        advice = advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm)
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.CONCURRENCY,
@@ -122,7 +119,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
             *_notes_on_place(place),
             *_notes_on_overlap(*recordings),
         ],
-        help=advice,
+        help=advice_for_race(race, scenario, kind, conclusion.anomaly, window),
     )
     finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets, window)
     return replace(
@@ -154,7 +151,7 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
         timeline=timeline.entries(evidence),
         difference=found.difference,
         notes=_notes_on_invariant(crash.complaint) + _notes_on_place(place) + _notes_on_retry(recording.delivery),
-        help=advice_for_crash(crash, kind, steps, recording.orm),
+        help=advice_for_crash(crash, kind, recording.orm),
     )
     finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, run, timeline.secrets)
     return replace(
@@ -163,6 +160,7 @@ def explain_crash(crash: HarmfulCrash, recording: RecordedUnit) -> Finding:
         short_timeline=timeline.short_entries(evidence),
         former=_former_identities(harm, [crash.once, run]),
         direct_calls=_direct_calls([recording], [crash.once], window=None),
+        lost_inserts=_lost_inserts(crash, recording),
     )
 
 
@@ -256,6 +254,14 @@ def _direct_calls(
             stale = frozenset(use for use in writes if use.table.lower() in stale_tables)
             calls.append(DirectCall(recording.endpoint, stale or writes))
     return calls
+
+
+def _lost_inserts(crash: HarmfulCrash, recording: RecordedUnit) -> frozenset[Use]:
+    missing = crash.harm.missing
+    has_input = any(is_typed(*cell, recording.typed_words) for row in missing for cell in row.content.items())
+    if crash.harm.extra or has_input or any(change.verb is not ChangeType.INSERT for change in missing):
+        return frozenset()
+    return frozenset(use.innermost for use, _ in writes_in(crash.once) if use.table in tables_of(missing))
 
 
 def _notes_on_place(place: FixSite) -> list[str]:

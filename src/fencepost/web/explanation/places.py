@@ -25,6 +25,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.findings.locations import location_of
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
+from fencepost.schedules.executions import Schedule
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.execution.actors import CACHED_FOR_GOOD, ActorPart
@@ -76,6 +77,11 @@ class ReadWindow:
     place: FixSite
 
     @property
+    def schedule(self) -> Schedule:
+        """The schedule in which the other request runs right after the read."""
+        return (self.actor,) * (self.read.ended + 1) + (1 - self.actor,)
+
+    @property
     def held_locks(self) -> list[Statement]:
         """The statements whose locks the request holds from the read to the act."""
         earlier = [each for each in self.alone.statements if each.began <= self.read.began]
@@ -99,8 +105,7 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
     testbed = race.run.testbed
 
     def does_harm(window: ReadWindow) -> bool:
-        schedule = (window.actor,) * (window.read.ended + 1) + (1 - window.actor,)
-        judgment = judge_race(testbed.run(*parts, schedule=schedule), race.baseline, scenario)
+        judgment = judge_race(testbed.run(*parts, schedule=window.schedule), race.baseline, scenario)
         if not isinstance(judgment, Harm) or judgment.subject != race.harm.subject:
             return False
         if race.harm.symptom is Symptom.LOST_UPDATE and race.harm.affects.isdisjoint(judgment.affects):
@@ -163,7 +168,7 @@ def steps_around(crash: HarmfulCrash) -> tuple[SoloStep, SoloStep] | None:
         return (step.statement.committed if step.statement else step.index) < limit
 
     of_subject = _steps_of_subject(harm, once)
-    writes = [SoloStep.of(each) for each in _writes(once)]
+    writes = [SoloStep.of(each) for each in data_writes(once)]
     surviving = [step for step in writes if survives(step)]
     lost = [step for step in writes if not survives(step)]
     if harm.symptom in (Symptom.HALF_DONE, Symptom.EFFECT_LOST) or not any(map(survives, of_subject)):
@@ -247,7 +252,7 @@ def _steps_of_subject(harm: Harm, run: RequestRun) -> list[SoloStep]:
     ]
 
 
-def _writes(run: RequestRun) -> list[Statement]:
+def data_writes(run: RequestRun) -> list[Statement]:
     return [each for each in run.statements if each.has_changed_rows and each.effects.written_tables - SESSION_TABLES]
 
 
@@ -257,7 +262,7 @@ def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
     Within such a stretch, whatever harm the other request does after one read, it also does after the later ones.
     """
     stretches: list[list[ReadWindow]] = []
-    writes = _writes(race.baseline.alone[actor])
+    writes = data_writes(race.baseline.alone[actor])
     for window in _windows(race, actor):
         stretch = stretches[-1] if stretches else []
         is_interrupted = any(
@@ -278,7 +283,7 @@ def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
 def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
     """Yield a window for each read of something that the other request writes, if a step of the subject follows."""
     harm, alone = race.harm, race.baseline.alone[actor]
-    theirs = {region for each in _writes(race.baseline.alone[1 - actor]) for region in each.effects.writes}
+    theirs = {region for each in data_writes(race.baseline.alone[1 - actor]) for region in each.effects.writes}
     of_subject = _steps_of_subject(harm, alone)
     for read in alone.statements:
         tables = {ours.name for ours in read.effects.regions if any(map(ours.overlaps, theirs))}
@@ -288,7 +293,7 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
             continue
         if harm.effect is None and harm.subject not in tables:
             # A check is safe once it is atomic with the write that makes it fail for the next request.
-            closing = [each for each in _writes(alone) if each.effects.written_tables & tables]
+            closing = [each for each in data_writes(alone) if each.effects.written_tables & tables]
             later = [SoloStep.of(each) for each in closing if each.began > read.began] or later
         act = later[0]
         labels = (f"reads {_main_table(tables, harm)}", _describe_step(act, harm))

@@ -22,7 +22,7 @@ from fencepost.web.data.obstacles import InternalFailure, NotExamined, Unrecorde
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Results
-from fencepost.web.data.units import Ending, Unit, UnitKind
+from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
 from fencepost.web.data.writes import Use
 from fencepost.web.recording.candidates import Candidate, Follower, features_of
 from fencepost.web.recording.discovery import is_model_override
@@ -100,6 +100,8 @@ class Keeper:
         elif not request.discovered:
             self._writes_of_callers |= trace.writes
         self._queries.update(trace.new_queries)
+        if request.kind is UnitKind.REQUEST and request.intent is Intent.READ:
+            results.uses_of_gets.update(use.innermost for use in trace.uses)
 
         is_kept = False
         if self.endpoints.admits(request.endpoint):

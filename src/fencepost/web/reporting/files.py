@@ -51,7 +51,7 @@ def accept_findings(report: Report) -> Report:
         update = update_accepted(path, report.entries, entries)
     except (ConfigError, OSError) as error:
         return _with_error(report, f"cannot update {name}: {error}")
-    return replace(report, entries=entries, update=update)
+    return replace(report, entries=entries, update=update, newly_accepted=report.failing)
 
 
 def _may_replace(path: Path, is_report: Callable[[str], bool]) -> bool:

@@ -1,4 +1,4 @@
-"""Follows the examination from the main pytest process: it shows the progress, and in a terminal each new finding."""
+"""Follows the examination from the main pytest process: it shows the progress, and each new finding."""
 
 import contextlib
 import threading
@@ -36,6 +36,7 @@ class Monitor:
         self._next_log_line_s = FIRST_LOG_LINE_S
         self._revision = 0
         self._found = ""
+        self._headlines: dict[Hashable, str] = {}
         self._terminal = threading.RLock()
 
     def look(self) -> None:
@@ -88,19 +89,24 @@ class Monitor:
         if results is not None:
             self._revision = status.revision
             self.results = results
-            self._announce(self._report_on(results))
+            self._note_findings(self._report_on(results))
+        self._announce()
         return None if status.may_go_on else status
 
-    def _announce(self, report: Report) -> None:
+    def _note_findings(self, report: Report) -> None:
         self._found = counted(len(report.failing), "new finding") if report.failing else ""
-        headlines: dict[Hashable, str] = {}
+        self._headlines = {}
         for cause in report.failing:
             diagnostic = cause.worst.diagnostic
             place = f" ({describe_location(diagnostic.location)})" if diagnostic.location else ""
-            headlines[function_of(cause.worst)] = f"{one_line(diagnostic.message)}{place}"
-        if self._display is not None and self._display.width:  # in a log, the report would only repeat them
+            self._headlines[function_of(cause.worst)] = f"{one_line(diagnostic.message)}{place}"
+
+    def _announce(self) -> None:
+        """Print the new headlines. In the log of a short run, the report would only repeat them."""
+        is_long = time.monotonic() - self._started >= FIRST_LOG_LINE_S
+        if self._display is not None and (self._display.width or is_long):
             with self._terminal:
-                self._display.announce(headlines)
+                self._display.announce(self._headlines)
 
     def _show_progress(self, status: BacklogStatus, goal: Goal) -> None:
         elapsed_s = time.monotonic() - self._started
@@ -113,7 +119,7 @@ class Monitor:
         if status.begun > status.finished:
             text += f", and {status.begun - status.finished} in part"
         if not status.begun:
-            text += "; the first needs a copy of the database"
+            text += "; the first needs a copy of the database, for which any migrations run again"
         fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
         if status.fixing:
             fraction = status.fixing.fraction

@@ -30,6 +30,7 @@ class RunnerCommand:
     """The command with which the user runs the tests. This one is pytest."""
 
     verbose_flag = "-v"
+    without_migrations = "--no-migrations"
 
     def for_tests(self, tests: Sequence[str], root: Path, arguments: Sequence[str]) -> list[str]:
         """Return the command line that examines the tests with these node ids, which are relative to ``root``."""
@@ -74,6 +75,8 @@ class Report:
     """What the file of accepted findings has now."""
     update: str = ""
     """What ``--fencepost-accept`` has done to that file."""
+    newly_accepted: Sequence[Cause] = ()
+    """The causes that would have failed the run without that."""
     errors: Sequence[str] = ()
     """What has gone wrong after the examination."""
     unmatched: Sequence[str] = ()

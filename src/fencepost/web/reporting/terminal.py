@@ -14,6 +14,7 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
+from fencepost.web.reporting.durations import describe_durations
 from fencepost.web.reporting.presentation import (
     advice_on_obstacles,
     count_of_others,
@@ -71,11 +72,17 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
 
 def _short_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
     """Yield a paragraph for each of the worst errors, one for all other errors, and one for the notes."""
-    for cause in report.failing[:MAX_TIMELINES]:
+    errors = report.newly_accepted or report.failing
+    for cause in errors[:MAX_TIMELINES]:
         yield _short_lines(report, cause, width, has_timeline=True)
-    others = report.failing[MAX_TIMELINES:]
+    others = errors[MAX_TIMELINES:]
     yield [line for cause in others for line in _short_lines(report, cause, width, has_timeline=False)]
-    yield [line for cause in report.notes if cause.worst.is_listed for line in _note_lines(cause, width)]
+    yield [
+        line
+        for cause in _not_shown(report.notes, report)
+        if cause.worst.is_listed
+        for line in _note_lines(cause, width)
+    ]
 
 
 def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timeline: bool) -> list[Text]:
@@ -97,7 +104,7 @@ def _note_lines(cause: Cause, width: int | None) -> list[Text]:
 
 
 def _full_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
-    for cause in [*report.failing, *report.notes]:
+    for cause in [*(report.newly_accepted or report.failing), *_not_shown(report.notes, report)]:
         level = Level.ERROR if report.is_error(cause.worst) else Level.NOTE
         for finding in cause.parts:
             lines = diagnostic_lines(
@@ -108,8 +115,13 @@ def _full_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
                 code=finding.symptom,
             )
             yield lines + _reproduction_lines(report, finding, has_file=True)
-    for cause in report.accepted:
+    for cause in _not_shown(report.accepted, report):
         yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width, code=cause.worst.symptom)
+
+
+def _not_shown(causes: Iterable[Cause], report: Report) -> list[Cause]:
+    """Leave out the causes that are printed as a part of what the run has just accepted."""
+    return [cause for cause in causes if not any(cause.worst in each.findings for each in report.newly_accepted)]
 
 
 def _with_timeline(finding: Finding, timeline: Sequence[Entry]) -> Diagnostic:
@@ -178,6 +190,8 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     lines = row("examined", coverage.endpoints_phrase)
     for label, text in (*rows_on_choices(report), *_rows_on_depth(report)):
         lines += row(label, text)
+    for text in describe_durations(report):
+        lines += row("slow", text)
     has_results = coverage.examined or report.results.pairs.raced  # a shard may have only pairs
     if has_results:
         lines += row("found", describe_found(report), styles.BAD if report.failing else "")

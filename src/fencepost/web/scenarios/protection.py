@@ -86,11 +86,7 @@ class _Locks:
 
     def _anchors(self, region: Region) -> Iterator[TableRow]:
         yield from (row for row in self._usage.changed if self._rows.is_within(row, region))
-        where = dict(region.where)
-        for key in self._rows.tables[region.name].foreign_keys:
-            if set(key.columns) <= where.keys():
-                pairs = zip(key.parent_columns, map(where.__getitem__, key.columns), strict=True)
-                yield from self._rows.within(Region(key.parent, frozenset(pairs)))
+        yield from self._rows.named_parents(region)
 
     def _locked_rows(self, statement: Statement) -> list[TableRow]:
         return [row for region in _locked_regions(statement) for row in self._rows.within(region)]

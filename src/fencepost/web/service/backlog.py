@@ -50,6 +50,8 @@ class OpenJob:
     state: JobState = field(default_factory=JobState)
     stages: int = 0
     """How many of its stages have ended."""
+    duration_s: float = 0
+    """How long those have taken."""
     examiner: int | None = None
     is_running: bool = False
     is_dropped: bool = False
@@ -222,6 +224,7 @@ class Backlog:
         job = open_job.job
         results = Results()
         results.add(open_job.state.results)
+        results.durations_s = dict.fromkeys(job.pair, (open_job.duration_s - results.migrations_s) / len(job.pair))
         if open_job.state.is_finished or not self._is_due(open_job):
             return results
         if job.is_from_pool or job.is_rivalry:

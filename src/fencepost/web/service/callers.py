@@ -8,7 +8,8 @@ So a finding of the function is
 
 - dismissed if each caller certainly protects the writes on which the finding rests;
 - a note if each caller may do so, or if the user has excluded the only callers;
-- unchanged otherwise, and in particular if one of those writes has no caller.
+- unchanged otherwise, and in particular if one of those writes has no caller, or if a caller's own race does the
+  same harm, even as a note.
 """
 
 from collections.abc import Sequence
@@ -18,7 +19,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Unrecorded
 from fencepost.web.data.results import Results
-from fencepost.web.data.rules import Rule
+from fencepost.web.data.rules import EXCUSES, Rule
 from fencepost.web.data.writes import DirectCall, ExaminedRun, ExaminedWrite, Protection, Use
 
 _OF_EFFECTS = (Symptom.EFFECT_TWICE, Symptom.EFFECT_BEFORE_COMMIT, Symptom.EFFECT_LOST, Symptom.MAIL_TWICE)
@@ -75,12 +76,23 @@ def _protection_of(call: DirectCall, finding: Finding, results: Results) -> Prot
     if finding.scenario is Scenario.CRASH:
         return _against_crash(call, finding, others)
 
-    protection = min(write.protection for use in call.writes for write in _outermost_calls(use, others))
+    writes = {write for use in call.writes for write in _outermost_calls(use, others)}
+    callers = {run.endpoint for run in others if not writes.isdisjoint(run.writes)}
+    if any(callers.issuperset(each.endpoints) and _does_same_harm(each, finding) for each in results.findings):
+        return Protection.NONE
+    protection = min(write.protection for write in writes)
     if finding.scenario in (Scenario.PAIR, Scenario.RIVAL):  # a lock keeps out only the requests that ask for it
         return min(protection, Protection.POSSIBLE)
     if finding.is_exception:  # a caller may catch it, and try again
         return max(protection, Protection.POSSIBLE)
     return protection
+
+
+def _does_same_harm(of_caller: Finding, finding: Finding) -> bool:
+    """Return whether a race of a caller leaves the same rows wrong as that of its function, or repeats its effect."""
+    if of_caller.scenario is Scenario.CRASH or of_caller.is_exception or of_caller.rule in EXCUSES:
+        return False
+    return not of_caller.affects.isdisjoint(finding.affects)
 
 
 def _outermost_calls(use: Use, runs: Sequence[ExaminedRun]) -> list[ExaminedWrite]:

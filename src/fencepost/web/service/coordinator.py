@@ -35,6 +35,7 @@ from fencepost.web.service.backlog import Backlog, OpenJob
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.fixes import FixSearch
 from fencepost.web.service.memory import Demand, ForkHolder, Measurement, Pressure
+from fencepost.web.service.on_demand import lowered_if_made_on_demand
 from fencepost.web.service.pairing import PairPlanner
 from fencepost.web.service.reviews import ReviewPlanner
 from fencepost.web.service.shares import keep_share
@@ -169,6 +170,7 @@ class Coordinator:
                 part.report_to(results)
             results.is_out_of_time = bool(results.unfinished) and self._wait_budget.has_run_out
             results.wanted_memory_bytes = self._demand.budget_above(self._options.max_memory_bytes)
+            results.findings = [lowered_if_made_on_demand(each, results.uses_of_gets) for each in results.findings]
             leave_to_callers(results)
             keep_share(results, self._options.shard, self._backlog.results_of_pairs())
             return results

@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -177,7 +178,9 @@ def _next_stage(examiner: Channel, taken: OpenJob) -> JobState:
         examiner.ask(Abandon(taken.number))
         return taken.state
     message = Advance(taken.number, None if taken.stages else taken.job, taken.review or Review())
+    began = time.monotonic()
     state: JobState | None = examiner.ask(message, taken.checkpoints)
+    taken.duration_s += time.monotonic() - began
     return state or _failure(taken, InternalFailure(EXAMINER_DIED))  # this is its successor
 
 

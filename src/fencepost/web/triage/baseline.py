@@ -182,8 +182,9 @@ class SerialBaseline:
 
     @property
     def refuses_second(self) -> bool:
-        """Whether the requests rule each other out: no serial order accepts both."""
-        return not any(map(self.accepts_both, self.serial))
+        """Whether the requests rule each other out: no serial order accepts both. A server error is no refusal."""
+        has_failed = all(run.results[1 - first].has_failed for first, run in enumerate(self.serial))
+        return not has_failed and not any(map(self.accepts_both, self.serial))
 
     def accepts_too_many(self, run: RequestRun) -> bool:
         return self.accepts_both(run) and self.refuses_second

@@ -105,6 +105,8 @@ def _lock_orders(run: RequestRun, victim: Statement) -> tuple[LockOrder, ...]:
     for (*earlier, wanted), theirs in zip(by_actor, reversed(by_actor), strict=True):
         contended = locked_by(theirs[-1])
         held = [each for each in earlier if each.committed > wanted.began and locked_by(each) == contended]
+        if not held and not wanted.effects.writes and len(wanted.effects.locks) > 1:
+            held = [wanted]  # that query has locked some of its rows, and waits for the others
         if not contended or not held:
             return ()
         orders.append(LockOrder(held[0], wanted))

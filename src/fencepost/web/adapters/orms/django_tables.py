@@ -27,6 +27,8 @@ FROM_TESTS = f"{THE_COPY} has only the constraints of the models and of the test
 
 _CREATE_EXTENSION = re.compile(r'\bCREATE\s+EXTENSION\s+(?:IF\s+NOT\s+EXISTS\s+)?("?([\w-]+)"?[^;]*;?)', re.IGNORECASE)
 _DEFINES_COLUMN = re.compile(r"\bCREATE\s+TABLE\b|\b(ADD|ALTER)\s+COLUMN\b", re.IGNORECASE)
+_COLUMNS_OF_CACHE = ("cache_key", "value", "expires")
+"""Those of a table of ``DatabaseCache``, which has neither a model nor a migration."""
 _UNDEFINED = ("42883", "42704", "3F000")
 """The SQLSTATEs for a function, an object such as an operator class, and a schema that do not exist."""
 
@@ -39,6 +41,8 @@ def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -
     orm_schema = (
         _start_over(connection, migration_failure) if migration_failure else _migrate(connection, snapshot.schema)
     )
+    if caches := [name for name, table in snapshot.tables.items() if table.columns == _COLUMNS_OF_CACHE]:
+        django_module("core.management").call_command("createcachetable", *caches, verbosity=0)
     missing = snapshot.tables.keys() - set(connection.introspection.table_names())
     if missing:
         by_table = _models_by_table(models, missing)

@@ -10,8 +10,10 @@ constraint: a wrong one passes its retest, and then refuses rows in production.
 import ast
 from collections.abc import Iterator
 from enum import Enum, auto
+from itertools import takewhile
 
 from fencepost.base.call_sites import CallStack
+from fencepost.races.statements import Statement
 from fencepost.storage.sql.catalog import Table
 from fencepost.storage.sql.queries.conditions import Term, terms_of
 from fencepost.web.data.edits import UniqueConstraint
@@ -19,9 +21,11 @@ from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.changes import DATE, NUMBER, inserted_tables
+from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.functions import Function
 from fencepost.web.explanation.places import ReadWindow
 from fencepost.web.scenarios.races import HarmfulRace
+from fencepost.web.scenarios.rivals.rows import RowGraph
 from fencepost.web.triage.values import is_typed
 
 _FILTERS = frozenset(
@@ -30,6 +34,7 @@ _FILTERS = frozenset(
         *("aget", "aget_or_create", "aupdate_or_create", "where", "filter_by"),
     }
 )
+_COUNTS = ("count", "acount", "len", "scalar")
 _REQUEST_PROXIES = ("request", "current_user", "g")
 """The globals through which a Flask view gets its input."""
 
@@ -45,15 +50,19 @@ class _Origin(Enum):
 def constraint_against(race: HarmfulRace, window: ReadWindow) -> UniqueConstraint | None:
     """Return a constraint against the row that a request has looked for in vain, and has then inserted."""
     read = window.read
-    if not read.has_found_nothing or len(read.effects.tables) != 1:
+    rows = RowGraph.before(window.alone)
+    if len(read.effects.tables) != 1 or not (read.has_found_nothing or _has_counted_nothing(read, rows)):
         return None
     (name,) = read.effects.tables
     if name not in inserted_tables(race.harm.extra) or is_skippable(read.request.stack, window.act.stack):
         return None
-    table = window.alone.testbed.seed.catalog.tables[name]
+    if looks_into_result(read.request.stack, window.act.stack):
+        return None
+    table = rows.tables[name]
     recording = race.baseline.parts[window.actor].replayer.recording
     request = read.request
-    return constraint_for(request.text, request.stack, name, table, typed=recording.typed_words, orm=recording.orm)
+    found = constraint_for(request.text, request.stack, name, table, typed=recording.typed_words, orm=recording.orm)
+    return found if found and all(_holds(found, rows, run) for run in race.baseline.serial) else None
 
 
 def constraint_for(
@@ -99,6 +108,61 @@ def is_skippable(check: CallStack, insert: CallStack) -> bool:
         if inserting is not None:
             break
     return False
+
+
+def looks_into_result(check: CallStack, insert: CallStack) -> bool:
+    """Return whether the code may insert even if the check finds a row, which no constraint would allow.
+
+    ``if last and last.sent_at > yesterday`` does that, and so does ``if seats.count() >= limit``. ``if last`` does not.
+    """
+    for site in application_sites(check):
+        function = Function.at(site)
+        statement = function.statement_at(site.line) if function else None
+        if function is None or statement is None:
+            continue
+        inserting = function.line_in(insert)
+        if inserting == site.line:  # as in `get_or_create`
+            return False
+        nodes = function.nodes_at(site.line)
+        if isinstance(statement, ast.For) or any(hasattr(node, "generators") for node in nodes):
+            return True
+        names = {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+        results: list[ast.AST] = [node for node in nodes if isinstance(node, ast.Call) and _callee(node) in _COUNTS]
+        for line in range(site.line, inserting or (function.node.end_lineno or 0) + 1):
+            results += [node for node in function.nodes_at(line) if isinstance(node, ast.Name) and node.id in names]
+        if any(_is_examined(node, function) for node in results):
+            return True
+        if inserting is not None:
+            break
+    return False
+
+
+def _is_examined(result: ast.AST, function: Function) -> bool:
+    """Return whether a use of a query's result decides something by more than whether there is a row."""
+    around = list(takewhile(lambda node: not isinstance(node, ast.stmt), function.ancestors(result)))
+    match around:
+        case [
+            ast.Compare(comparators=[ast.Constant(value=None | 0)]) | ast.BoolOp() | ast.UnaryOp() | ast.NamedExpr(),
+            *_,
+        ]:
+            return False
+    statement = next(function.ancestors(around[-1] if around else result))
+    is_compared = any(isinstance(node, ast.Compare | ast.BinOp | ast.comprehension) for node in around)
+    return is_compared or isinstance(statement, ast.For) or (bool(around) and isinstance(statement, ast.If))
+
+
+def _has_counted_nothing(read: Statement, rows: RowGraph) -> bool:
+    is_count = read.request.text.upper().startswith("SELECT COUNT(")
+    return is_count and not any(rows.within(region) for region in read.effects.reads if region.name in rows.tables)
+
+
+def _holds(constraint: UniqueConstraint, rows: RowGraph, serial: RequestRun) -> bool:
+    """Return whether a serial run leaves no two rows with one key. Only new rows are known to meet a condition."""
+    old = [] if constraint.condition else rows.without(list(serial.observation.removed)).of(constraint.table)
+    new = [row for row in serial.observation.added if row.table == constraint.table]
+    keys = [rows.values(row, constraint.columns) for row in old + new]
+    texts = [str(key).lower() if constraint.foldings else str(key) for key in keys if None not in key]
+    return len(set(texts)) == len(texts)
 
 
 def _origin_of_term(term: Term, sites: CallStack, typed: Words, *, is_reference: bool) -> _Origin:

@@ -1,4 +1,4 @@
-"""Chooses the remedies that are worth a retest, the most promising one first."""
+"""Turns the candidates for a fix into the edits that are worth a retest, the most promising one first."""
 
 import ast
 from collections.abc import Iterator, Sequence
@@ -8,15 +8,15 @@ from itertools import dropwhile
 from fencepost.base.call_sites import CallStack
 from fencepost.findings.locations import location_of
 from fencepost.web.adapters.orms.variables import Namespace, Variable, Variables
-from fencepost.web.data.edits import Remedy, SourceEdit
+from fencepost.web.data.edits import Remedy, SourceEdit, UniqueConstraint
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import FunctionName
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.call_sites import application_sites
-from fencepost.web.execution.changes import inserted_tables
 from fencepost.web.execution.testbed import RequestRun
-from fencepost.web.explanation.fixes.constraints import constraint_against
+from fencepost.web.explanation.blame import enclosing_lines
+from fencepost.web.explanation.fixes.candidates import Lock, candidates_for, parents_sought
 from fencepost.web.explanation.fixes.functions import Function, abbreviated
 from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
 from fencepost.web.explanation.places import ReadWindow, SoloStep, find_window, is_lock, steps_around
@@ -38,11 +38,18 @@ def for_race(finding: Finding, race: HarmfulRace) -> Iterator[Remedy]:
     window = find_window(race, finding.scenario, race.baseline.parts)
     if window is None:
         return
-    if not race.harm.is_exception:
-        yield from _constraints(race, window)
+    candidates = list(candidates_for(race, finding.scenario, window))
+    yield from ((each,) for each in candidates if isinstance(each, UniqueConstraint))
     part = race.baseline.parts[window.actor]
+    locks = [each for each in candidates if isinstance(each, Lock)]
     if idioms := _idioms(finding, part, window.alone):
-        yield from _locks(idioms, window, _variables(idioms, part))
+        yield from _locks(idioms, window, locks, _variables(idioms, part))
+    for lock in locks:  # the first stale read may be in a caller
+        lines = enclosing_lines(lock.window.read.request.stack, lock.window.act.stack)
+        caller = Function.at(lines[0]) if lines and lock.way else None
+        if caller and idioms and idioms.function.line_in(lines or ()) is None:
+            outer = replace(idioms, function=caller)
+            yield from _locks_on(outer, lock.window, _variables(outer, part), lock.table)
 
 
 def for_crash(finding: Finding, crash: HarmfulCrash) -> Iterator[Remedy]:
@@ -91,11 +98,6 @@ def _sorted_loops(lock: CallStack) -> Iterator[Remedy]:
                 yield (function.edit(loop.iter.lineno, f"loop over `sorted({abbreviated(loop.iter)})`", *splices),)
 
 
-def _constraints(race: HarmfulRace, window: ReadWindow) -> Iterator[Remedy]:
-    if constraint := constraint_against(race, window):
-        yield (constraint,)
-
-
 def _variables(idioms: Idioms, part: ActorPart) -> Variables:
     testbed = idioms.alone.testbed
     function = idioms.function
@@ -105,40 +107,27 @@ def _variables(idioms: Idioms, part: ActorPart) -> Variables:
     return run.results[0].variables
 
 
-def _locks(idioms: Idioms, window: ReadWindow, variables: Variables) -> Iterator[Remedy]:
-    """Yield a lock on the rows that were read, and then on each of their parents, with its transaction."""
+def _locks(idioms: Idioms, window: ReadWindow, candidates: Sequence[Lock], variables: Variables) -> Iterator[Remedy]:
+    """Yield the edits of one function that take each of these locks, with its transaction."""
     read = window.read
     transaction = idioms.transaction(SoloStep.of(read), window.act)
     if transaction is None:
         return
     if transaction and is_lock(read) and not read.has_found_nothing:
         yield transaction
-    tables = sorted(read.effects.tables & window.alone.testbed.seed.catalog.tables.keys())
     updated = {region.name for each in window.alone.statements for region in each.effects.updates}
-    # A lock on the rows that exist does not keep out a new one.
-    own = [table for table in tables if table in updated or table not in inserted_tables(window.alone.changes)]
-    remedies: list[Remedy] = []
-    for table in sorted(dict.fromkeys([*own, *_parents(window)]), key=lambda table: table not in updated):
-        remedies += _locks_on(idioms, window, variables, table)
+    remedies = [remedy for lock in candidates for remedy in _locks_on(idioms, lock.window, variables, lock.table)]
     yield from remedies
 
     # A request may check its own invoice, and then look for the highest number of that company. That takes both locks.
     for later in window.alone.statements:
         if read.began < later.began < window.act.index and not later.effects.writes:
             narrower = replace(window, read=later)
-            locks = [each for table in _parents(narrower) for each in _locks_on(idioms, narrower, variables, table)]
+            locks = [
+                each for table in parents_sought(narrower) for each in _locks_on(idioms, narrower, variables, table)
+            ]
             if remedies and locks and later.effects.tables & updated:
                 yield remedies[0] + locks[0]
-
-
-def _parents(window: ReadWindow) -> list[str]:
-    """Return the tables of the rows whose children the read looks for."""
-    effects = window.read.effects
-    catalog = window.alone.testbed.seed.catalog
-    sought = {column for region in effects.regions for column, _ in region.where}
-    tables = sorted(effects.tables & catalog.tables.keys())
-    keys = [key for table in tables for key in catalog.tables[table].foreign_keys]
-    return [key.parent for key in keys if not sought.isdisjoint(key.columns)]
 
 
 def _locks_on(idioms: Idioms, window: ReadWindow, variables: Variables, table: str) -> Iterator[Remedy]:

@@ -32,6 +32,7 @@ class ManageCommand(RunnerCommand):
     """The call of ``manage.py test`` that is running."""
 
     verbose_flag = "-v2"
+    without_migrations = "a MIGRATION_MODULES with None for each app"
 
     argv: Sequence[str]
     labels: list[str]

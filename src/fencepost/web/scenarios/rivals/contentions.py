@@ -220,9 +220,10 @@ def plan_contentions(once: RequestRun, typed: Words, *, includes_blind_writes: b
 
 
 def _contention_with(rival: Rival, once: RequestRun, usage: Usage, contended: set[str]) -> Contention | None:
+    guesses = guess_scarcities(rival.applied_to(RowGraph.before(once)), usage, private=rival.originals)
+    contended = contended | {each.measure.table for each in guesses if each.was_unlimited}
     if not contended:
         return None
-    guesses = guess_scarcities(rival.applied_to(RowGraph.before(once)), usage, private=rival.originals)
     guesses = [each for each in guesses if each.measure.table in contended]
     return Contention(once=once, contended=frozenset(contended), rival=rival, guesses=guesses)
 

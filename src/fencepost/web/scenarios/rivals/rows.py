@@ -150,6 +150,14 @@ class RowGraph:
     def within(self, region: Region) -> list[TableRow]:
         return [row for row in self.of(region.name) if self.is_within(row, region)]
 
+    def named_parents(self, region: Region) -> Iterator[TableRow]:
+        """Yield the parents that all rows of a region have, such as the drum for ``WHERE drum_id = 1``."""
+        where = dict(region.where)
+        for key in self.tables[region.name].foreign_keys:
+            if set(key.columns) <= where.keys():
+                pairs = zip(key.parent_columns, map(where.__getitem__, key.columns), strict=True)
+                yield from self.within(Region(key.parent, frozenset(pairs)))
+
     def is_within(self, row: TableRow, region: Region) -> bool:
         if row.table != region.name:
             return False

@@ -38,6 +38,8 @@ class Scarcity:
     value: str
     measure: Measure
     """What the request changes when it takes its share."""
+    was_unlimited: bool = False
+    """Whether the old value may mean "no limit". The request then need not have counted anything in its test."""
 
     def __str__(self) -> str:
         return f"{self.name} set to {self.value}"
@@ -110,13 +112,13 @@ def _remainder(step: _Step) -> Scarcity:
 
 
 def _totals_of_children(rows: RowGraph, usage: Usage, private: Collection[TableRow]) -> Iterator[_Total]:
-    """Yield the totals for a new row that the request counts with its siblings, like a booking."""
+    """Yield the totals for a new row that the request may count with its siblings, like a booking."""
     families = defaultdict(list)
     for child in usage.inserted:
         for key, parent in rows.parents(child):
             families[parent, child.table, key].append(child)
     for (parent, table, key), added in families.items():
-        if parent not in private and {table, parent.table} <= usage.read_tables:
+        if parent not in private and parent.table in usage.read_tables:
             for total in _totals(rows, [*added, *rows.children(parent, table, key)]):
                 yield _Total(parent, total, Measure(table))
 
@@ -142,21 +144,22 @@ def _distant_limits(
     single = [each[0] for each in found if len(each) == 1 and each[0] not in private]
     for row, total in itertools.product(single, totals):
         for guess in _limits(rows, usage, total._replace(row=row)):
-            limit = rows.numbers(row).get(guess.column)
-            if _LIMIT.search(guess.column) and (limit is None or limit > MAX_LOADED_COPIES):
+            is_far = guess.was_unlimited or rows.numbers(row)[guess.column] > MAX_LOADED_COPIES
+            if _LIMIT.search(guess.column) and is_far and total.measure.table in usage.read_tables:
                 yield guess
 
 
 def _limits(rows: RowGraph, usage: Usage, total: _Total) -> Iterator[Scarcity]:
-    """Yield a guess for each column that would allow more than what is now used. NULL often stands for no limit."""
+    """Yield a guess for each column that would allow more than is now used. NULL, 0 or -1 may mean no limit."""
     row, used, measure = total
     cells = rows.cells(row)
     afterwards = rows.cells(usage.changed.get(row) or row)
     numbers = rows.numbers(row)
     for column in rows.quantity_columns(row.table):
-        is_unlimited = cells[column] is None and _LIMIT.search(column)
-        if cells[column] == afterwards[column] and (is_unlimited or numbers.get(column, used) > used):
-            yield Scarcity(row, column, f"{used.normalize():f}", measure)
+        is_unlimited = (cells[column] is None or numbers.get(column) in (0, -1)) and bool(_LIMIT.search(column))
+        has_room = measure.table in usage.read_tables and numbers.get(column, used) > used
+        if cells[column] == afterwards[column] and (is_unlimited or has_room):
+            yield Scarcity(row, column, f"{used.normalize():f}", measure, is_unlimited)
 
 
 def _totals(rows: RowGraph, children: Sequence[TableRow]) -> Iterator[Decimal]:
