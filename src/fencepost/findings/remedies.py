@@ -85,7 +85,7 @@ _TERMS = {
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
         deferral="after the commit",
-        catch_duplicate="catch the IntegrityError outside a session.begin_nested() around the write",
+        catch_duplicate="call session.rollback() when you catch the IntegrityError",
     ),
 }
 

@@ -10,6 +10,7 @@ from fencepost.findings.accepted import parse, render
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.locations import location_of
 from fencepost.web.data.findings import Scenario
+from fencepost.web.data.results import Pairs
 from fencepost.web.explanation.fingerprints import fingerprint_of
 from tests.web.reporting.samples import accepting, examined, race, report_of, results_of, text_of, whole_suite
 
@@ -108,7 +109,7 @@ def test_a_pair_stays_accepted_if_the_other_request_gets_the_blame(others):
 def test_a_pair_of_release_0_9_applies_at_its_place_and_follows_no_partner():
     pair = race(scenario=Scenario.PAIR, endpoints=["POST /pay", "POST /buy"], guilty_endpoint="POST /buy")
     entries = parse(render(accepting(pair)).replace('guilty = ["POST /buy"]', ""))
-    report = report_of(results_of(pair, race()), entries)
+    report = report_of(results_of(pair, race(), pairs=Pairs(left_out={("POST /buy",)})), entries)
     assert not report.failing
     assert [each.guilty for each in report.acceptance.updated_entries(with_notes=False)] == [("POST /buy",)]
     assert report_of(results_of(race("pay")), entries).failing

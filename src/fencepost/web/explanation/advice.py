@@ -92,7 +92,7 @@ def _describe_lock(lock: Lock, race: HarmfulRace) -> str:
     elif lock.way and read and not _loads_argument(window.read):
         text = _LOCKS[lock.way]
         if not circumstances.has_transaction:
-            text += ", and commit only after the write" + ("" if act == read else "{act}")
+            text += ", and commit nothing until " + ("that line" if act == read else "the code{act}") + " has written"
     elif lock.way is Way.IN_READ and act:  # a library or a caller has loaded the instance
         text = _RELOAD
     else:

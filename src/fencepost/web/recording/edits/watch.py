@@ -127,8 +127,7 @@ class Watch:
 
     def end_test(self, item: pytest.Item, test: str, results: Results) -> set[RequestTrace]:
         """Return the units of a test that no edit affects, and take their endpoints out of its results."""
-        if self._files:
-            self._check_imports()
+        self._check_imports()
         marks = self._marks
         edit_of_test = self._edit_of_test(item)
         has_marks = bool(self._left_behind) or any(marks.values())
@@ -230,7 +229,7 @@ class Watch:
 
         A module has none if it was compiled by another tool, or taken from a different copy.
         """
-        for name in sorted(set(sys.modules) - self._checked_modules):
+        for name in sorted(set(sys.modules) - self._checked_modules) if self._files else ():
             self._checked_modules.add(name)
             module = sys.modules.get(name)
             origin = inspect.getattr_static(module, "__file__", None)  # `getattr` would load a lazy module
