@@ -103,7 +103,12 @@ def test_a_pair_stays_accepted_if_the_other_request_gets_the_blame(others):
     def blaming(name):
         return race(name, scenario=Scenario.PAIR, endpoints=["POST /buy", "POST /pay"], guilty_endpoint=f"POST /{name}")
 
-    assert not report_of(results_of(blaming("pay"), *others), stored(accepting(blaming("buy"), *others))).failing
+    entries = [replace(entry, reason=entry.key.place) for entry in accepting(blaming("buy"), *others)]
+    report = report_of(results_of(blaming("pay"), *others), entries)
+    assert not report.failing
+    assert {each.reason for each in report.acceptance.updated_entries(with_notes=False)} == {
+        each.reason for each in entries
+    }
 
 
 def test_a_pair_of_release_0_9_applies_at_its_place_and_follows_no_partner():

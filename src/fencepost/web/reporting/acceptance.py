@@ -65,9 +65,9 @@ class Acceptance:
     def is_accepted_for_another(self, finding: Finding) -> bool:
         """Return whether only a legacy entry for another endpoint accepts a finding, which may therefore be new."""
         entry = self._matching.entry_for(finding)
-        return bool(
-            entry and entry.is_legacy and self._has_left(entry, finding) and not names_endpoint_of(entry, finding)
-        )
+        if entry is None or not entry.is_legacy:
+            return False
+        return self._has_left(entry, finding) and not names_endpoint_of(entry, finding)
 
     def has_moved(self, finding: Finding) -> bool:
         """Return whether the entry of a finding has followed it to another place."""
@@ -105,11 +105,11 @@ class Acceptance:
             if not (worst.is_harmful or with_notes or is_successor):
                 continue
             new = self._entry_for(findings, groups.get(key))
-            if earlier is not None:
-                new = replace(new, reason=earlier.reason, part_of=earlier.group)
-                if is_successor and self._is_replaced(earlier) and entries.get(earlier.key) == earlier:
-                    del entries[earlier.key]
             old = entries.get(key)
+            if isinstance(source := old or earlier, AcceptedFinding):
+                new = replace(new, reason=source.reason, part_of=source.group)
+            if earlier and is_successor and earlier.reason == new.reason and self._is_replaced(earlier):
+                entries = {each: entry for each, entry in entries.items() if entry != earlier}
             entries[key] = self._revised(old, new) if isinstance(old, AcceptedFinding) else new
 
         for name, endpoint in self._results.endpoints.items():

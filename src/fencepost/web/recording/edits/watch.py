@@ -36,6 +36,7 @@ class Watch:
 
     def __init__(self, root: Path, impact: Impact) -> None:
         self.stays_idle = impact.is_idle and not impact.files
+        """Whether nothing that the tests do can end ``is_idle``."""
         self._root = root
         self._impact = impact
         self._reason_for_all = impact.reason_for_all
@@ -179,12 +180,7 @@ class Watch:
             if loader := self._marking_loader(inspect.getattr_static(module, "__loader__", None)):
                 loader.adopt(module)
             origin = str(inspect.getattr_static(module, "__file__", ""))
-            if (
-                self._impact.files
-                and os.path.isfile(origin)
-                and origin.startswith(str(self._root))
-                and not is_library_file(origin)
-            ):
+            if origin.startswith(str(self._root)) and not is_library_file(origin) and os.path.isfile(origin):
                 for file in sorted(self._impact.files):
                     if is_mentioned(Path(file).name, Path(origin).read_bytes()):
                         self._affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
@@ -197,7 +193,8 @@ class Watch:
             if Path(path).resolve().parent.name != (self._root / file).resolve().parent.name:  # it may be installed
                 continue
             if self._running or self.is_idle or not self._have_tests_begun or _is_importing():
-                self._affect_all(f"{file} has changed, and the tests have opened it")
+                hint = " (only a full run records a request that was under way)" if self.is_idle else ""
+                self._affect_all(f"{file} has changed, and the tests have opened it{hint}")
             self._left_behind[Mark(file, file, is_for_requests=False)] = None
 
     def _affect_all(self, reason: str) -> None:
