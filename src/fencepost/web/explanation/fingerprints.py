@@ -15,6 +15,7 @@ from fencepost.findings.diagnostics import Location
 from fencepost.web.execution.call_sites import application_sites, definition_around
 
 LENGTH = 10
+"""The hexadecimal digits that are kept. They need only tell the findings of one project apart."""
 
 _TOKEN = re.compile(r"""\w+|\n *|[^\s'"\\]""")
 """A word, an indentation or a symbol. Quotes are left out, since ``ast.unparse`` chooses them by version."""

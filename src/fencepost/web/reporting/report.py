@@ -212,7 +212,7 @@ class Report:
 
     def _describe_omissions(self) -> str:
         omitted = abridged(sorted(self.results.omissions), verbose=self.options.verbose)
-        wanted_mib = math.ceil(self.results.wanted_memory_bytes / 2**20 / 100) * 100
+        wanted_mib = math.ceil(self.results.wanted_memory_bytes / 2**20 / 100) * 100  # it is only a rough estimate
         message = (
             f"to stay within {self.options.max_memory_bytes / 2**20:,.0f} MiB, the run has left out {omitted}; "
             f"--fencepost-max-memory={wanted_mib}M should be enough"
