@@ -37,9 +37,9 @@ def seed(engine):
         session.add_all([Wallet(id=1, balance=10), Ticket(id=1, is_used=False)])
 
 
-def call(function, engine):
+def call(function, engine, **arguments):
     with Session(engine) as session, session.begin():
-        return function(session)
+        return function(session, **arguments)
 
 
 def state(session):
@@ -84,10 +84,10 @@ def redeem(session):
     return True
 
 
-def book(session):
-    if session.scalar(select(Booking).filter_by(seat="1A")):
+def book(session, seat="1A"):
+    if session.scalar(select(Booking).filter_by(seat=seat)):
         return False
-    session.add(Booking(seat="1A"))
+    session.add(Booking(seat=seat))
     return True
 
 

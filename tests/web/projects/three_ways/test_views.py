@@ -12,6 +12,7 @@ def test_view(function, tmp_path):
 
     @app.post(f"/{function.__name__}")
     def view():
-        return ("done", 200) if shop.call(function, engine) else ("refused", 409)
+        return ("done", 200) if shop.call(function, engine, **flask.request.form.to_dict()) else ("refused", 409)
 
-    assert app.test_client().post(f"/{function.__name__}").status_code == 200
+    form = {"seat": "1A"} if function is shop.book else {}  # only a value of the request is a key for a constraint
+    assert app.test_client().post(f"/{function.__name__}", data=form).status_code == 200
