@@ -8,7 +8,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Declarations
-from fencepost.web.data.rules import Rank, Rule, evidence_table, markdown_table
+from fencepost.web.data.rules import Rank, Rule, evidence_table
 from fencepost.web.scenarios.rivals.contentions import NO_USER, PRESUMED_PRIVATE
 from tests.web.conftest import PROJECTS
 
@@ -91,9 +91,8 @@ def test_no_bug_disappears_unannounced_with_other_names(project, name, bugs, nam
     assert faulty <= {*reported, *skipped.get(NO_USER, []), *skipped.get(PRESUMED_PRIVATE, [])}
 
 
-def test_the_manual_has_the_table_of_the_rules():
+def test_the_manual_has_the_table_of_the_evidence():
     assert evidence_table() in MANUAL.read_text()
-    assert markdown_table() in MANUAL.read_text()
 
 
 def test_no_rule_dismisses_for_a_name():

@@ -1,6 +1,8 @@
 """Turns the calls of a violation into a timeline that is short enough to read.
 
 The calls that matter are shown with their accesses, in the order in which those happened. Any other call gets one line.
+
+A timeline omits some statements of threads or tasks that share a connection.
 """
 
 import math

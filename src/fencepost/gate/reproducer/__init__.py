@@ -10,4 +10,11 @@ A reproducer is plain Python on the code under test. This package represents sou
 - ``check_file`` supplies the imports and definitions that a program needs, and ``names`` its variables.
 - ``docstring`` says what a program shows. ``fencepost.gate.runner.confirmation`` formats the program, and runs it.
 - ``standalone`` embeds the modules that a program imports from Fencepost.
+
+Some programs cannot show their bug, and their findings then say so:
+
+- A definition that is found only through ``globals()`` or ``getattr`` is missing, and ``__name__`` differs.
+- If ``open`` recovers running jobs, a bug in such a job shows only if the path itself is an SQLite database.
+- After a power loss, the files lack hard links and timestamps, and are opened on the real clock and at another path.
+- The program of a whole worker advances only Python's clock, and does not inspect the storage.
 """

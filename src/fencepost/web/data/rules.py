@@ -1,6 +1,6 @@
 """The evidence that makes an error of an outcome, and the rules for all other outcomes.
 
-``triage/evidence.py`` looks for the evidence. ``python -m fencepost.web.data.rules`` prints the tables for the manual.
+``triage/evidence.py`` looks for the evidence. ``python -m fencepost.web.data.rules`` prints its table for the manual.
 """
 
 from enum import Enum, IntEnum, auto
@@ -108,10 +108,5 @@ def evidence_table() -> str:
     return "\n".join(["| Evidence | A run has shown that |", "|---|---|", *rows])
 
 
-def markdown_table() -> str:
-    rows = [f"| `{rule.code}` | {rule.rank.name.lower()} | {rule.description} |" for rule in Rule]
-    return "\n".join(["| Rule | Rank | It applies if |", "|---|---|---|", *rows])
-
-
 if __name__ == "__main__":
-    print(evidence_table(), markdown_table(), sep="\n\n")
+    print(evidence_table())
