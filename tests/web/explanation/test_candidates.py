@@ -18,6 +18,7 @@ ADVICE = {
     "salt": "read farm_tank with select_for_update() inside transaction.atomic() at <tank = Tank",
     "book": "lock the row of farm_tour with select_for_update() before the read at <if 0 <",
     "measure": "lock the rows of farm_gauge in the same order everywhere",
+    "weigh": "make all steps of the request that concern farm_scale atomic",
 }
 """The start of the advice for each view with a bug. The text of a line stands for its number."""
 
@@ -38,7 +39,7 @@ def test_the_advice_fits_the_view(outcome, view):
     advice = errors_of(outcome)[view]["help"]
     quoted = re.sub(r"farm/views.py:(\d+)", lambda match: f"<{lines[int(match[1]) - 1].strip()}>", advice)
     assert quoted.startswith(ADVICE[view])
-    assert ("--fencepost-try-fixes" in advice) == (view == "add_goat")
+    assert ("--fencepost-try-fixes" in advice) == (view in ("add_goat", "weigh"))
 
 
 def test_a_cache_table_and_a_row_on_demand_are_no_errors(outcome):

@@ -48,7 +48,7 @@ def advice_for_race(
     if kind is Kind.DUPLICATE_EFFECT or (kind, anomaly) == (Kind.CHECK_THEN_ACT, Anomaly.STALE_SUBQUERY):
         return remedy_for(kind, layer, anomaly=anomaly, trigger=Trigger.CONCURRENCY, effect=f"`{race.harm.subject}`")
     if window is None:
-        return f"make all steps of the request that concern {race.harm.subject} atomic; {_TRY_FIXES}"
+        return _general_advice(race.harm.subject, None)
 
     for candidate in candidates_for(race, scenario, window):
         match candidate:
@@ -61,6 +61,13 @@ def advice_for_race(
             case Lock(way=Way()):
                 if step := _describe_lock(candidate, race):
                     return _flaw_of_lock(window) + step + ("; handle the case that the row is gone" if failure else "")
+    return _general_advice(race.harm.subject, window)
+
+
+def _general_advice(subject: str, window: ReadWindow | None) -> str:
+    """Return what must become atomic, for a race whose runs support no single step."""
+    if window is None or window.is_too_late_for(subject):
+        return f"make all steps of the request that concern {subject} atomic; {_TRY_FIXES}"
     read, act = _lines_of(window)
     tables = listed(sorted(window.read.effects.tables))
     step = "write" if window.act.statement else "call"

@@ -215,11 +215,7 @@ class _LockSearch:
 
         uses = [each for each in self._theirs.statements if self._uses(each, rows)]
         is_held = any(table in each.effects.tables and self._uses(each, rows) for each in window.held_locks)
-        # If the wrong rows are written already, a lock for a read of other tables comes too late.
-        written = {
-            name for each in data_writes(self._ours) if each.began < read.began for name in each.effects.written_tables
-        }
-        if not uses or is_held or self._race.harm.subject in written - read.effects.tables:
+        if not uses or is_held or window.is_too_late_for(self._race.harm.subject):
             return Lock(window, table)
         runs_same_line = any(each.request.stack == read.request.stack for each in self._theirs.statements)
         waits_already = table in uses[0].effects.tables and (is_lock(uses[0]) or bool(uses[0].effects.updates))

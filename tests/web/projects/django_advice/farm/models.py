@@ -46,6 +46,14 @@ class Gauge(models.Model):
     level = models.IntegerField(default=0)
 
 
+class Scale(models.Model):
+    grams = models.IntegerField(default=5)
+
+
+class Crate(models.Model):
+    is_weighed = models.BooleanField(default=False)
+
+
 class Helper(models.Model):
     name = models.TextField(unique=True)
 

@@ -7,7 +7,23 @@ from django.http import HttpResponse
 from django.urls import path
 from django.utils import timezone
 
-from farm.models import Bed, Complaint, Delivery, Feeding, Gauge, Goat, Helper, Hive, Load, Locker, Silo, Tank, Tour
+from farm.models import (
+    Bed,
+    Complaint,
+    Crate,
+    Delivery,
+    Feeding,
+    Gauge,
+    Goat,
+    Helper,
+    Hive,
+    Load,
+    Locker,
+    Scale,
+    Silo,
+    Tank,
+    Tour,
+)
 
 
 @transaction.atomic
@@ -119,5 +135,15 @@ def complain(request):
     return HttpResponse()
 
 
-WRITERS = [feed, tip, add_hive, add_goat, fill, rename, salt, book, measure, hire, deliver, complain]
+def weigh(request):
+    """Both requests can reset the scale before either reads the crate, so a lock on the crate comes too late."""
+    Scale.objects.update(grams=0)
+    crate = Crate.objects.get(pk=1)
+    crate.is_weighed = True
+    crate.save()
+    Scale.objects.update(grams=F("grams") + 700)
+    return HttpResponse()
+
+
+WRITERS = [feed, tip, add_hive, add_goat, fill, rename, salt, book, measure, weigh, hire, deliver, complain]
 urlpatterns = [path(view.__name__, view) for view in [*WRITERS, locker]]
