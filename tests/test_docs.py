@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -144,6 +145,13 @@ def test_relative_links_point_to_existing_files_and_headings(page):
 def anchors(path):
     text = CODE_BLOCK.sub(r"\g<introduction>", path.read_text())
     return set(map(anchor_of, HEADING.findall(text)))
+
+
+def test_the_installation_page_has_the_lowest_versions():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    required = set(project["dependencies"])
+    shown = set(re.findall(r"`([\w-]+>=[\d.]+)`", (ROOT / "docs/install.md").read_text()))
+    assert required <= shown <= required.union(project["optional-dependencies"]["web"])
 
 
 def documented_objects():
