@@ -124,12 +124,15 @@ def test_commands_print_what_the_page_shows(page, tmp_path):
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
 
 
-@pytest.mark.parametrize(("start", "page"), [("error[", "docs/web.md"), ("seed ", "docs/lease-queue.md")])
-def test_the_readme_shows_the_findings_of_the_tutorials(start, page):
-    """``tests/harness/test_gate.py`` compares the second one with the real output."""
+@pytest.mark.parametrize(
+    ("start", "page"),
+    [("error[", "docs/web.md"), ("seed ", "docs/lease-queue.md"), ("stateDiagram", "docs/lease-queue.md")],
+)
+def test_the_readme_shows_the_output_of_the_tutorials(start, page):
+    """The tests in ``tests/harness`` compare the blocks about the lease queue with the real output."""
     blocks = CODE_BLOCK.finditer((ROOT / "README.md").read_text())
-    (finding,) = [block["text"] for block in blocks if block["text"].startswith(start)]
-    assert finding in (ROOT / page).read_text()
+    (output,) = [block["text"] for block in blocks if block["text"].startswith(start)]
+    assert output in (ROOT / page).read_text()
 
 
 @pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])
