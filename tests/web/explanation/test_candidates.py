@@ -12,13 +12,14 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 ADVICE = {
     "feed": "lock the row of farm_bed with select_for_update() before the read at <last = Feeding",
     "tip": "read farm_load with select_for_update() inside transaction.atomic() at <for load in",
-    "add_hive": "add a `UniqueConstraint` on farm_hive (label)",
+    "add_hive": "unless other code adds such rows on purpose, add a `UniqueConstraint` on farm_hive (label)",
     "add_goat": "make the read of farm_goat at <if Goat",
     "rename": "pass update_fields to the save() at <tank.save()>, which writes back litres and salt unchanged",
     "salt": "read farm_tank with select_for_update() inside transaction.atomic() at <tank = Tank",
     "book": "lock the row of farm_tour with select_for_update() before the read at <if 0 <",
     "measure": "lock the rows of farm_gauge in the same order everywhere",
     "weigh": "make all steps of the request that concern farm_scale atomic",
+    "collect": "make all writes of collect() in transaction.atomic(); if the loop at <for code in",
 }
 """The start of the advice for each view with a bug. The text of a line stands for its number."""
 

@@ -19,6 +19,7 @@ from fencepost.web.execution.call_sites import application_sites, definition_aro
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.blame import enclosing_lines
 from fencepost.web.explanation.fixes.candidates import Lock, NarrowSave, Way, candidates_for
+from fencepost.web.explanation.fixes.functions import Function
 from fencepost.web.explanation.places import ReadWindow, data_writes, is_lock
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
@@ -35,6 +36,8 @@ _LOCKS = {
     Way.BEFORE_READ: "lock the row of {table} with {lock} before the read{read}",
 }
 _RELOAD = "{function}() may get a stale row of {table}; first load it again with {reload}, and use only those values"
+_CONSTRAINT = "unless other code adds such rows on purpose, {step}, and {catch_duplicate}"
+"""A constraint is checked against only one test. A table may get its first row once, and later ones from elsewhere."""
 _TRY_FIXES = "the runs support no single step, but --fencepost-try-fixes tries the usual ones"
 
 
@@ -53,7 +56,7 @@ def advice_for_race(
     for candidate in candidates_for(race, scenario, window):
         match candidate:
             case UniqueConstraint():
-                step = in_terms_of(layer, "{step}, and {catch_duplicate}", step=candidate.instruction)
+                step = in_terms_of(layer, _CONSTRAINT, step=candidate.instruction)
                 return _flaw_of_lock(window) + step
             case NarrowSave(write, columns):
                 line = _at(without_overrides(write.request.stack))
@@ -155,11 +158,30 @@ def advice_for_crash(crash: HarmfulCrash, kind: Kind, orm: OrmName) -> str:
     circumstances = _with_new_transaction(crash.once, orm)
     if harm.is_stuck:
         return "store a time with the flag, and let it expire"
+    advice = remedy_for(kind, layer, trigger=Trigger.KILL, effect=f"`{harm.subject}`", circumstances=circumstances)
     writes = [each.request.stack for each in data_writes(crash.once) if application_sites(each.request.stack)]
-    if kind is Kind.PARTIAL_WRITE and len(writes) > 1 and (lines := enclosing_lines(writes[0], writes[-1])):
+    if kind is not Kind.PARTIAL_WRITE or len(writes) <= 1:
+        return advice
+    if lines := enclosing_lines(writes[0], writes[-1]):
         text = "make all writes of {function}() in {transaction}{and_defer}"
-        return in_terms_of(layer, text, circumstances, function=location_of(lines[0]).function)
-    return remedy_for(kind, layer, trigger=Trigger.KILL, effect=f"`{harm.subject}`", circumstances=circumstances)
+        advice = in_terms_of(layer, text, circumstances, function=location_of(lines[0]).function)
+    return advice + _proviso_for_batch(writes[0])
+
+
+def _proviso_for_batch(first_write: CallStack) -> str:
+    """Return a clause on the loop around the first write, if there is one.
+
+    A command may store each mail of a mailbox, and then delete it there. A rollback of the whole loop would lose those
+    mails. The runs cannot show that, since the test has mocked the mailbox.
+    """
+    for site in application_sites(first_write):
+        function = Function.at(site)
+        if function and (loops := function.loops_around(site.line)):
+            return (
+                f"; if the loop at {short_path(site.path)}:{max(loop.lineno for loop in loops)} does something "
+                "irreversible, such as deleting a message, give each round its own transaction instead"
+            )
+    return ""
 
 
 def _circumstances(lock: Lock, orm: OrmName) -> Circumstances:

@@ -1,11 +1,11 @@
 import pytest
-from farm.models import Bed, Crate, Gauge, Goat, Helper, Load, Scale, Silo, Tank, Tour
+from farm.models import Bed, Crate, Gauge, Goat, Helper, Load, Postbox, Scale, Silo, Tank, Tour
 from farm.views import WRITERS
 
 
 @pytest.mark.parametrize("name", [view.__name__ for view in WRITERS])
 def test_post(client, db, name):
-    for model in (Bed, Crate, Scale, Silo, Tank, Tour):
+    for model in (Bed, Crate, Postbox, Scale, Silo, Tank, Tour):
         model.objects.create(pk=1)
     Load.objects.create(silo_id=1)
     Goat.objects.bulk_create([Goat(name="Billy"), Goat(name="Billy")])

@@ -54,6 +54,14 @@ class Crate(models.Model):
     is_weighed = models.BooleanField(default=False)
 
 
+class Letter(models.Model):
+    text = models.TextField(unique=True)
+
+
+class Postbox(models.Model):
+    kilograms = models.IntegerField(default=0)
+
+
 class Helper(models.Model):
     name = models.TextField(unique=True)
 

@@ -17,8 +17,10 @@ from farm.models import (
     Goat,
     Helper,
     Hive,
+    Letter,
     Load,
     Locker,
+    Postbox,
     Scale,
     Silo,
     Tank,
@@ -145,5 +147,13 @@ def weigh(request):
     return HttpResponse()
 
 
-WRITERS = [feed, tip, add_hive, add_goat, fill, rename, salt, book, measure, weigh, hire, deliver, complain]
+def collect(request):
+    for code in request.POST.getlist("codes"):
+        _, is_new = Letter.objects.get_or_create(text=code)
+        if is_new:
+            Postbox.objects.update(kilograms=F("kilograms") + 2)
+    return HttpResponse()
+
+
+WRITERS = [feed, tip, add_hive, add_goat, fill, rename, salt, book, measure, weigh, hire, deliver, complain, collect]
 urlpatterns = [path(view.__name__, view) for view in [*WRITERS, locker]]
