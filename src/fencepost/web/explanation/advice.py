@@ -177,9 +177,10 @@ def _proviso_for_batch(first_write: CallStack) -> str:
     for site in application_sites(first_write):
         function = Function.at(site)
         if function and (loops := function.loops_around(site.line)):
+            innermost_line = max(loop.lineno for loop in loops)
             return (
-                f"; if the loop at {short_path(site.path)}:{max(loop.lineno for loop in loops)} does something "
-                "irreversible, such as deleting a message, give each round its own transaction instead"
+                f"; if the loop at {short_path(site.path)}:{innermost_line} does something "
+                "irreversible, such as deleting a message, give each iteration its own transaction instead"
             )
     return ""
 

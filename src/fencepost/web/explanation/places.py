@@ -88,7 +88,10 @@ class ReadWindow:
         return [each for each in earlier if is_lock(each) and is_held(each, self.act.index)]
 
     def is_too_late_for(self, table: str) -> bool:
-        """Return whether the request has written a table before the read, which concerns only other tables."""
+        """Return whether making this window atomic cannot protect a table.
+
+        That is assumed if the request writes the table before the window begins, and the read is of other tables.
+        """
         earlier = [each for each in data_writes(self.alone) if each.began < self.read.began]
         return table not in self.read.effects.tables and any(table in each.effects.written_tables for each in earlier)
 
