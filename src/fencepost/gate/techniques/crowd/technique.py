@@ -183,7 +183,9 @@ class _Processes:
         if never_opened:
             session.clients.open()  # every process may have been killed, or locked out, before it created the storage
         trial.check_final_state()
-        if rounds_left and not trial.states:  # the model can no longer check results, so continue in a new history
+        # A history ends early if the model cannot decide, if too many states are possible, or if no call suits them
+        # all. That depends on timing, and the number of rounds must not, so a new history runs the remaining ones.
+        if 0 < rounds_left < rounds:
             self.run_history(rounds_left)
 
     def _close_handles(self) -> None:
