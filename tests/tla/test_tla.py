@@ -14,12 +14,18 @@ import pytest
 from fencepost.gate.exercises.client_model import RECEIVER
 from fencepost.gate.exercises.model import client, worker
 from fencepost.gate.exercises.worker_model import JOB_IDS, NOTE, QTY, QUEUE, Queue
-from fencepost.model.base import Raised
+from fencepost.model.base import ExplorationLimits, Raised
 from fencepost.model.explore import StateSpace
 from tests.tla import tlc
 
 NO_CALL = ("", "")
 SMALL_STATE_SPACE = 20_000  # mutants are checked only against these, which is enough to find them
+
+
+class LargeQueue(Queue):
+    """A queue that is explored to its end, although it has more transitions than the gate would follow."""
+
+    _exploration_limits = ExplorationLimits()
 
 
 class QueueSpecification:
@@ -86,9 +92,7 @@ class StreamSpecification:
 
 SPECIFICATIONS = [
     *(QueueSpecification(model) for model in QUEUE.worlds),
-    QueueSpecification(
-        Queue(max_jobs=3, attempt_limits=(1,), ttls=(2,), lease_durations=(1,), max_redrives=0)
-    ),  # more than the engine explores
+    QueueSpecification(LargeQueue(max_jobs=3, attempt_limits=(1,), ttls=(2,), lease_durations=(1,), max_redrives=0)),
     StreamSpecification(RECEIVER),
 ]
 
@@ -96,6 +100,7 @@ SPECIFICATIONS = [
 @cache
 def explored_by_engine(model):
     space = StateSpace(model)
+    assert space.expanded == len(space.states), "the search has stopped at a limit"
     pairs = {(model.key(model.empty), NO_CALL)}
     for index in range(len(space.states)):
         for scenario in space.scenarios(index):
