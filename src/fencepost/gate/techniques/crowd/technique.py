@@ -183,8 +183,9 @@ class _Processes:
         if never_opened:
             session.clients.open()  # every process may have been killed, or locked out, before it created the storage
         trial.check_final_state()
-        # A history ends early if the model cannot decide, if too many states are possible, or if no call suits them
-        # all. That depends on timing, and the number of rounds must not, so a new history runs the remaining ones.
+        # A history ends early if the model cannot decide, if too many states are possible, or if no call is allowed in
+        # every possible state. A new history then runs the remaining rounds, so that timing does not decide how much
+        # is checked. A history without a single round is not continued, because the recursion might never end.
         if 0 < rounds_left < rounds:
             self.run_history(rounds_left)
 
