@@ -31,7 +31,7 @@ def _make_seeds_repeatable(config: pytest.Config) -> None:
     Otherwise, the examples for a seed would depend on which tests are selected.
     """
     patch = pytest.MonkeyPatch()
-    patch.setattr(providers, "is_local_module_file", lambda _path: False, raising=False)  # not a public API
+    patch.setattr(providers, "is_local_module_file", lambda _path: False)  # not a public API; this fails if it is gone
     config.add_cleanup(patch.undo)
 
 

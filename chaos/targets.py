@@ -45,6 +45,10 @@ class Target(ABC):
         assert module.__file__ is not None
         return cls(Path(module.__file__))
 
+    @property
+    def is_shipped(self) -> bool:
+        return self.file.resolve() == self.shipped().file.resolve()
+
     def load(self) -> ModuleType:
         """Run the file as a new module. An ordinary import would leave a ``__pycache__`` next to it."""
         if str(self.file.parent) not in sys.path:  # it may import the modules next to it

@@ -6,6 +6,6 @@ and the result of the call. ``stateful_tests`` and ``chaos`` compare the real im
 - ``worker.py`` and ``client.py`` say what each operation does.
 - ``operations.py`` declares each operation, with its ``arguments.py`` and its fault hooks.
 - ``calls.py`` applies a call to a model.
-- ``guarantees.py`` says what no operation may do.
+- ``guarantees.py`` says what the programs owe their callers, and ``reading.py`` how it reads a call.
 - ``checker.py`` searches all sequences of calls, within bounds, for one that breaks a guarantee.
 """

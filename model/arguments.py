@@ -1,11 +1,13 @@
 """The arguments of the operations: which values each allows, and which of them are worth trying after a history.
 
 The first option of an argument is the plainest, so a failure shrinks toward it. An option that is listed twice is
-chosen twice as often. The model check tries all combinations, so most arguments also have a few small values for it.
+chosen twice as often. The model check tries all combinations of values, so it cannot afford all options. Most arguments
+therefore have a second, shorter list for it, which is called ``few``.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
+from itertools import product
 from typing import Any, NamedTuple
 
 from . import client, worker
@@ -39,6 +41,7 @@ class Kind(Enum):
 
     IDENTIFIER = auto()
     RATIO = auto()
+    TICKET_LIST = auto()
 
 
 Allowed = range | tuple[str, ...] | Kind | Mapping[str, "Allowed"]
@@ -55,19 +58,23 @@ class Argument(NamedTuple):
     """None if the program has no such parameter, or need not validate it."""
     options: Options
     few: Options | None = None
-    """The values for the model check. By default, these are the options."""
+    """The few small values that the model check tries in place of the options. By default, it tries all options."""
 
     @property
     def is_ticket(self) -> bool:
         return self.allowed is TICKETS
+
+    @property
+    def is_ticket_list(self) -> bool:
+        return self.allowed is Kind.TICKET_LIST or self.name == "tickets"
 
     def few_options(self, history: History) -> Sequence[Any]:
         return self.few(history) if self.few else distinct(self.options(history))
 
 
 def distinct(options: Sequence[Any]) -> list[Any]:
-    """Return each option once. A set would take 1 for True."""
-    return list({(type(option), option): option for option in options}.values())
+    """Return each option once. A set would take 1 for True, and could not hold a list."""
+    return list({repr(option): option for option in options}.values())
 
 
 def one_of(*options: object) -> Options:
@@ -118,7 +125,21 @@ def _tickets(history: History) -> list[worker.Lease]:
     current = _current_tickets(history.state)
     old = [ticket for ticket in history.tickets if ticket not in current][:4]  # the latest are the most alike
     forged = [forgery for ticket in (current or old)[:1] for forgery in _forgeries(ticket)]
-    return current * 16 + old + forged  # so that about half of the random calls have a current ticket
+    return current * 16 + old * 3 + forged  # so that about half of the random calls have a current ticket
+
+
+def _ticket_lists(history: History) -> list[list[worker.Lease]]:
+    """Return all current tickets, each ticket alone, a ticket twice, and current tickets around an old one."""
+    current = _current_tickets(history.state)
+    old = [ticket for ticket in history.tickets if ticket not in current][:1]
+    if not current and not old:
+        return []
+    alone = [[ticket] for ticket in distinct(_tickets(history))]
+    return [*[current] * 16, *alone, current[:1] * 2, old + current, current + old, []]
+
+
+def _few_ticket_lists(history: History) -> list[list[worker.Lease]]:
+    return [list(tickets) for length in (1, 2) for tickets in product(history.tickets, repeat=length)]
 
 
 def _current_tickets(state: worker.State) -> list[worker.Lease]:
@@ -145,6 +166,11 @@ def _ids_to_enqueue(history: History) -> list[str]:
 def _few_ids_to_enqueue(history: History) -> list[str]:
     """Return the first id that is not in the queue, and those that are. So the id of a removed job is used again."""
     return [_ids_to_enqueue(history)[0], *(job.id for job in history.state.jobs)]
+
+
+def _few_quantities(history: History) -> list[int]:
+    """Return another quantity, for a conflict, only once the queue is full. New jobs with it would add only states."""
+    return [5, 6] if len(history.state.jobs) > 1 else [5]
 
 
 def _ids(history: History) -> list[str]:
@@ -182,13 +208,14 @@ def _edits(history: History) -> list[tuple[str, str, int]]:
 
 
 NEW_ID = Argument("event.id", Kind.IDENTIFIER, _ids_to_enqueue, few=_few_ids_to_enqueue)
-QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000), few=one_of(5))
+QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000), few=_few_quantities)
 NOW = Argument("now_ms", TIMES, _moments, few=_present)
 TTL = Argument("ttl_ms", DURATIONS, one_of(20, 60_000, 1), few=one_of(3))
-MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 3, 16), few=one_of(2))
+MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 16, 4), few=one_of(2))
 OWNER = Argument("owner", Kind.IDENTIFIER, one_of("v", "w"), few=_few_owners)
 LEASE = Argument("lease_ms", DURATIONS, lambda past: [5, 1, 60_000, *_durations(past, DURATIONS)], few=one_of(1, 2))
 TICKET = Argument("ticket", TICKETS, _tickets, few=lambda past: past.tickets)
+TICKET_LIST = Argument("tickets", Kind.TICKET_LIST, _ticket_lists, few=_few_ticket_lists)
 OUTCOME = Argument("outcome", OUTCOMES, one_of("retry", "ok", "permanent"))
 DELAY = Argument("delay_ms", DELAYS, lambda past: [0, 2, 60_000, *_durations(past, DELAYS)], few=one_of(0, 1))
 JOB_ID = Argument("job_id", Kind.IDENTIFIER, _ids)

@@ -1,6 +1,6 @@
 """A call of an operation, and what the model predicts for it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, NamedTuple, Self
 
@@ -59,7 +59,11 @@ class Call:
             if name not in named:
                 break
             value = named[name][key] if key else named[name]
-            values.append(Lease(**value) if argument.is_ticket else value)
+            if argument.is_ticket:
+                value = Lease(**value)
+            elif argument.is_ticket_list:
+                value = [Lease(**ticket) for ticket in value]
+            values.append(value)
         return cls(operation, *values, killed_at=killed_at, made_at=made_at)
 
     def __repr__(self) -> str:
@@ -86,11 +90,36 @@ class Call:
         return [] if self is REOPEN else OPERATIONS[self.operation].times_in(self.arguments)
 
     @property
-    def ticket(self) -> Lease | None:
-        for value in self.arguments:
-            if isinstance(value, Lease):
-                return value
-        return None
+    def tickets(self) -> list[Lease]:
+        """The tickets among the arguments, alone or in a list."""
+        return [value for value in self.values() if isinstance(value, Lease)]
+
+    def values(self) -> Iterator[object]:
+        """Yield the arguments, with the items of a list or a tuple in its place."""
+        for argument in self.arguments:
+            if type(argument) in (list, tuple):
+                yield from argument
+            else:
+                yield argument
+
+    def get(self, name: str) -> Any:
+        """Return the argument of this name, such as ``event.id``, or None if the call has none."""
+        position = OPERATIONS[self.operation].positions.get(name, len(self.arguments))
+        return self.arguments[position] if position < len(self.arguments) else None
+
+    def __contains__(self, name: str) -> bool:
+        """Return whether the operation has an argument of this name."""
+        return name in OPERATIONS[self.operation].positions
+
+    def with_only(self, ticket: Lease | None) -> "Call":
+        """Return the same call with this ticket in place of its ticket, or of its whole list of tickets."""
+        values = list(self.arguments)
+        for position, argument in enumerate(OPERATIONS[self.operation].arguments):
+            if argument.is_ticket:
+                values[position] = ticket
+            elif argument.is_ticket_list:
+                values[position] = [ticket]
+        return Call(self.operation, *values, killed_at=self.killed_at, made_at=self.made_at)
 
     def by_name(self) -> dict[str, Any]:
         """Return the arguments as the program takes them, by the names of its parameters."""
@@ -145,24 +174,34 @@ NO_CHANGES = JobChanges()
 class Transition:
     """A call after a history, with the state and the result that the model predicts."""
 
+    is_repeated = False
+
     def __init__(self, history: History, call: Call) -> None:
         self.history = history
         self.call = call
+        self.times = call.times
+        self.now_ms = self.times[0] if self.times else history.now_ms
+        """The time at which the call begins."""
+        self.tickets = call.tickets
         self.before = history.state
         self.after, self.result = predict(self.before, call)
-        self.changes_state = self.after != self.before
+        self.changes_state = self.after is not self.before and self.after != self.before
         self.jobs = NO_CHANGES
         if self.changes_state and isinstance(self.after, worker.State):
             self.jobs = JobChanges.between(self.before, self.after)
 
+    def repeated_after(self, history: History) -> "Transition":
+        """Return the same transition after a history that differs only in its old tickets."""
+        repeated = object.__new__(Transition)  # copy.copy would double the time of the model check
+        repeated.__dict__ = {**self.__dict__, "history": history, "is_repeated": True}
+        return repeated
+
     @property
-    def now_ms(self) -> int:
-        """The time at which the call begins."""
-        times = self.call.times
-        return times[0] if times else self.history.now_ms
+    def operation(self) -> Operation:
+        return OPERATIONS[self.call.operation]
 
     def next_history(self) -> History:
-        return self.history.at(*self.call.times).followed_by(self.after)
+        return self.history.at(*self.times).followed_by(self.after)
 
 
 def predict(state: State, call: Call) -> tuple[State, object]:
@@ -177,9 +216,12 @@ def predict(state: State, call: Call) -> tuple[State, object]:
 
 def as_real(value: object) -> object:
     """Return a value of the model as the program has it, with a dict for each ticket."""
-    if isinstance(value, list):
-        return list(map(as_real, value))
-    return value._asdict() if isinstance(value, Lease) else value
+    match value:
+        case Lease():
+            return value._asdict()
+        case list():
+            return list(map(as_real, value))
+    return value
 
 
 def literal(value: object) -> str:

@@ -6,8 +6,12 @@ forgotten, so a worker can come back with any of its old ones. Any amount of tim
 Each operation is tried in each node, with each combination of a ``few`` values for its arguments. Its ``needs`` are
 ignored, because a wrong operation may act where its author thinks that it does not. A transaction is one step, so these
 sequences include all interleavings of the workers' transactions. Other tests check that the real ones are atomic.
+
+Most nodes differ from another only in their old tickets, which cannot change what a call does. So the model runs once
+for each combination of rows, clock and call. In the other nodes, only the guarantees about old tickets are checked.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import product
@@ -19,6 +23,9 @@ from .guarantees import find_breach
 from .operations import QUEUE, RECEIVER, Operation
 from .search import Search
 from .tables import State
+
+Known = dict[tuple[str, ...], Transition]
+"""The calls that have been made with some rows and clock, by their operation and the text of their arguments."""
 
 
 @dataclass(frozen=True)
@@ -38,13 +45,24 @@ class Scope:
         return ", ".join(f"{name} <= {bound}" for name, bound in bounds.items() if bound)
 
     def search(self) -> Search[History, Transition]:
-        return Search(History(self.empty), self._transitions, self._next_histories)
+        known: dict[tuple[State, int], Known] = defaultdict(dict)
 
-    def _transitions(self, history: History) -> Iterator[Transition]:
+        def transitions(history: History) -> Iterator[Transition]:
+            return self._transitions(history, known[history.state, history.now_ms])
+
+        return Search(History(self.empty), transitions, self._next_histories)
+
+    def _transitions(self, history: History, known: Known) -> Iterator[Transition]:
         for operation in self.operations:
             made_at = history.now_ms if history.now_ms and not operation.clock_positions else None
-            for values in product(*(argument.few_options(history) for argument in operation.arguments)):
-                yield Transition(history, Call(operation.name, *values, made_at=made_at))
+            options = [argument.few_options(history) for argument in operation.arguments]
+            keys = product([operation.name], *(map(repr, values) for values in options))
+            for key, values in zip(keys, product(*options), strict=True):
+                if first := known.get(key):
+                    yield first.repeated_after(history)
+                else:
+                    known[key] = Transition(history, Call(operation.name, *values, made_at=made_at))
+                    yield known[key]
 
     def _next_histories(self, step: Transition) -> Iterator[History]:
         if not step.changes_state:
@@ -73,7 +91,7 @@ def check(scope: Scope) -> Result:
     for path in search.paths(scope.max_calls):
         if path[-1].changes_state:
             writers.add(path[-1].call.operation)
-        if find_breach(path[-1]):
+        if find_breach(path[-1], about_old_tickets=path[-1].is_repeated):
             counterexample = [step.call for step in path]
             break
     return Result(len(search.nodes), search.edge_count, counterexample, writers)

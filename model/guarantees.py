@@ -2,25 +2,31 @@
 
 A comparison shows that a program agrees with its model. But one person usually writes both, and can make the same
 mistake twice. These guarantees come from the exercises instead. They look at what a call is given, what it changes and
-what it returns, and never at its name, so they also bind an operation that is added later.
+what it returns, and never at its name, so they also bind an operation that is added later. ``reading.py`` says how they
+tell a worker from an operator, and a refusal from a success.
 
-The model check, the state machines and Fencepost's engine all check these two lists.
+The model check and the state machines check each guarantee after each call.
 """
 
 import re
 from collections.abc import Callable, Iterator
+from itertools import combinations
 from typing import NamedTuple
 
-from . import client, worker
+from . import client, reading, worker
+from .arguments import DURATIONS
 from .calls import Transition
-from .operations import OPERATIONS
-from .worker import UNFINISHED, Job, Lease, ticket_of
+from .operations import OPERATIONS, has_written
+from .reading import find_job, has_ticket, is_due, is_held
+from .worker import STATUSES, UNFINISHED, Audit, Error, Job, ticket_of
 
 Check = Callable[[Transition], Iterator[str]]
 """Yields each way in which a call breaks a guarantee, as a phrase that follows the name of the call."""
 
 QUEUE_GUARANTEES: dict[str, Check] = {}
 RECEIVER_GUARANTEES: dict[str, Check] = {}
+ABOUT_OLD_TICKETS: dict[str, Check] = {}
+"""The guarantees that read ``step.history.tickets``. Any other must depend only on the rows, the clock and the call."""
 
 
 class Breach(NamedTuple):
@@ -30,30 +36,36 @@ class Breach(NamedTuple):
     evidence: str
 
 
-def find_breach(step: Transition) -> Breach | None:
-    """Return the first guarantee that the call breaks."""
-    guarantees = QUEUE_GUARANTEES if isinstance(step.after, worker.State) else RECEIVER_GUARANTEES
+def find_breach(step: Transition, *, about_old_tickets: bool = False) -> Breach | None:
+    """Return the first guarantee that the call breaks, among all or only among those about old tickets."""
+    guarantees = RECEIVER_GUARANTEES
+    if isinstance(step.after, worker.State):
+        guarantees = ABOUT_OLD_TICKETS if about_old_tickets else QUEUE_GUARANTEES
     for sentence, check in guarantees.items():
         for evidence in check(step):
             return Breach(sentence, evidence)
     return None
 
 
-def guarantee(guarantees: dict[str, Check], sentence: str) -> Callable[[Check], Check]:
+def guarantee(
+    guarantees: dict[str, Check], sentence: str, *, about_old_tickets: bool = False
+) -> Callable[[Check], Check]:
     def register(check: Check) -> Check:
         guarantees[sentence] = check
+        if about_old_tickets:
+            ABOUT_OLD_TICKETS[sentence] = check
         return check
 
     return register
 
 
-# The lease queue
+# The lease queue: who may act on a job
 
 
 @guarantee(QUEUE_GUARANTEES, "only the newest ticket of a job has any effect")
 def _old_tickets_are_void(step: Transition) -> Iterator[str]:
-    if step.changes_state and (ticket := step.call.ticket):
-        job = _find(step.before, ticket.id)
+    for ticket in reading.accepted_tickets(step):
+        job = find_job(step.before, ticket.id)
         if job is None:
             yield f"accepts a ticket for {ticket.id!r}, which is not in the queue"
         elif ticket.token != job.token:
@@ -62,31 +74,31 @@ def _old_tickets_are_void(step: Transition) -> Iterator[str]:
 
 @guarantee(QUEUE_GUARANTEES, "a ticket has an effect only while its lease lasts")
 def _ended_leases_are_void(step: Transition) -> Iterator[str]:
-    if step.changes_state and (ticket := step.call.ticket):
-        job = _find(step.before, ticket.id)
-        if job and not _is_held(job, step.now_ms):
+    for ticket in reading.accepted_tickets(step):
+        job = find_job(step.before, ticket.id)
+        if job and not is_held(job, step.now_ms):
             ending = f"ended at {job.lease_until} ms" if job.status == "leased" else f"is over: the job is {job.status}"
             yield f"accepts a ticket at {step.now_ms} ms, but the lease of {job.id!r} {ending}"
 
 
 @guarantee(QUEUE_GUARANTEES, "a live lease changes only through its ticket, unless an operator gives the job up")
 def _live_leases_are_kept(step: Transition) -> Iterator[str]:
-    """A call with a ticket or an owner is a worker's. ``cancel(job_id)`` passes, and ``fail(job_id, owner)`` fails."""
+    """``cancel(job_id)`` passes, and ``fail(job_id, owner)`` fails."""
     for old, new in step.jobs.updated:
-        if _is_held(old, step.now_ms) and not _has_ticket(step, old) and ticket_of(new) != ticket_of(old):
-            names_a_worker = "owner" in step.call.by_name() or old.owner in step.call.arguments
-            is_operator = step.call.ticket is None and not names_a_worker
+        if is_held(old, step.now_ms) and not has_ticket(step, old) and ticket_of(new) != ticket_of(old):
             is_given_up = new.status not in (*UNFINISHED, "done")
-            if not (is_operator and is_given_up):
+            if not (is_given_up and reading.is_by_operator(step, old)):
                 yield f"has no ticket for {old.id!r}, which {old.owner!r} holds until {old.lease_until} ms"
 
 
-@guarantee(QUEUE_GUARANTEES, "no token is issued twice")
+@guarantee(QUEUE_GUARANTEES, "no token is issued twice", about_old_tickets=True)
 def _tokens_are_new(step: Transition) -> Iterator[str]:
     """A holder may get its own token back, as from a heartbeat."""
-    for ticket in _issued_tickets(step):
-        job = _find(step.before, ticket.id)
-        if job and _has_ticket(step, job) and (job.token, job.owner) == (ticket.token, ticket.owner):
+    if not step.result and not step.changes_state:
+        return
+    for ticket in (*reading.tickets_in(step.result), *reading.written_leases(step)):
+        job = find_job(step.before, ticket.id)
+        if job and has_ticket(step, job) and (job.token, job.owner) == (ticket.token, ticket.owner):
             continue
         for earlier in (*step.history.tickets, *step.before.jobs):
             if (earlier.id, earlier.token) == (ticket.id, ticket.token):
@@ -98,6 +110,31 @@ def _tokens_only_grow(step: Transition) -> Iterator[str]:
     for old, new in step.jobs.updated:
         if new.token < old.token:
             yield f"lowers the token of {old.id!r} from {old.token} to {new.token}"
+
+
+@guarantee(QUEUE_GUARANTEES, "only the holder of a lease marks its job as done")
+def _done_means_delivered(step: Transition) -> Iterator[str]:
+    for job in step.jobs.written:
+        old = find_job(step.before, job.id)
+        if job.status == "done" and (old is None or (old.status != "done" and not reading.is_by_holder(step, old))):
+            yield f"marks {job.id!r} as done, but has no ticket for it"
+
+
+# What the rows may hold
+
+
+@guarantee(QUEUE_GUARANTEES, "a job has one row, keeps its quantity, and stays in the queue until it has ended")
+def _no_job_is_lost(step: Transition) -> Iterator[str]:
+    ids = [job.id for job in step.after.jobs]
+    for job in step.jobs.written:
+        if ids.count(job.id) > 1:
+            yield f"stores {job.id!r} twice"
+    for job in step.jobs.removed:
+        if job.status in UNFINISHED:
+            yield f"removes {job.id!r}, which is {job.status}"
+    for old, new in step.jobs.updated:
+        if new.qty != old.qty:
+            yield f"changes the quantity of {old.id!r} from {old.qty} to {new.qty}"
 
 
 @guarantee(QUEUE_GUARANTEES, "the columns of a row fit its status")
@@ -117,29 +154,20 @@ def _leases_end_in_time(step: Transition) -> Iterator[str]:
             yield f"leases {new.id!r} until {new.lease_until} ms, but its deadline is at {new.deadline} ms"
 
 
-@guarantee(QUEUE_GUARANTEES, "attempts stay within their budget, which only a redrive renews")
+@guarantee(QUEUE_GUARANTEES, "each lease uses one attempt of a budget, which only a redrive renews")
 def _attempts_are_counted(step: Transition) -> Iterator[str]:
-    """Each lease uses an attempt. Its holder may return that one attempt, as a worker that shuts down might."""
+    """The holder may return that one attempt, as a worker that shuts down might."""
     for job in step.jobs.written:
         if not 0 <= job.attempts <= job.max_attempts:
             yield f"leaves {job.id!r} with {job.attempts} of {job.max_attempts} attempts"
-    for old, new in step.jobs.updated:
-        least = old.attempts
-        if new.status == "leased" and new.token > old.token:  # a new lease
-            least += 1
-        if _has_ticket(step, old):
-            least -= 1
-        if old.status != "dead" and new.attempts < least:
-            yield f"leaves {new.id!r} with attempts={new.attempts}, expected at least {least}"
-
-
-@guarantee(QUEUE_GUARANTEES, "only the holder of a lease marks its job as done")
-def _done_means_delivered(step: Transition) -> Iterator[str]:
-    """The call has the ticket or, like ``run_once``, takes a lease itself."""
-    for old, new in step.jobs.updated:
-        becomes_done = old.status != "done" and new.status == "done"
-        if becomes_done and new.token == old.token and not _has_ticket(step, old):
-            yield f"marks {old.id!r} as done, but has no ticket for it"
+        old = find_job(step.before, job.id)
+        if old is None or reading.begins_a_life(step, job):
+            allowed = [int(job.status == "leased")]
+        else:
+            expected = old.attempts + reading.is_new_lease(old, job)
+            allowed = [expected, expected - 1] if has_ticket(step, old) else [expected]
+        if job.attempts not in allowed:
+            yield f"leaves {job.id!r} with attempts={job.attempts}, expected {allowed[0]}"
 
 
 @guarantee(QUEUE_GUARANTEES, "a job that is done never changes")
@@ -149,63 +177,221 @@ def _done_is_final(step: Transition) -> Iterator[str]:
             yield f"changes {old.id!r}, which was done and is now {new.status}"
 
 
-@guarantee(QUEUE_GUARANTEES, "a job keeps its quantity, and stays in the queue until it has ended")
-def _no_job_is_lost(step: Transition) -> Iterator[str]:
-    for job in step.jobs.removed:
-        if job.status in UNFINISHED:
-            yield f"removes {job.id!r}, which is {job.status}"
-    for old, new in step.jobs.updated:
-        if new.qty != old.qty:
-            yield f"changes the quantity of {old.id!r} from {old.qty} to {new.qty}"
-
-
-@guarantee(QUEUE_GUARANTEES, "each redrive is audited")
+@guarantee(QUEUE_GUARANTEES, "only an operator redrives a job, and each redrive is audited")
 def _redrives_are_audited(step: Transition) -> Iterator[str]:
+    added = reading.added_audits(step)
     for old, new in step.jobs.updated:
         if old.status == "dead" and new.status != "dead":
-            added = step.after.redrives[len(step.before.redrives) :]
+            if not reading.is_by_operator(step, old):
+                yield f"makes the dead job {old.id!r} {new.status}, but is the call of a worker or a producer"
             if (old.id, old.token) not in [(audit.id, audit.token) for audit in added]:
                 yield f"makes the dead job {old.id!r} {new.status}, and adds no audit row with its token"
     if step.after.redrives != step.before.redrives:
         kept = [audit._replace(seq=0) for audit in step.after.redrives]
         for audit in step.before.redrives:
-            if audit._replace(seq=0) not in kept and _find(step.after, audit.id):
+            if audit._replace(seq=0) not in kept and find_job(step.after, audit.id):
                 yield f"changes or removes an audit row of {audit.id!r}"
 
 
-@guarantee(QUEUE_GUARANTEES, "every job can still end")
+@guarantee(QUEUE_GUARANTEES, "a job dies only for the reason that its row gives")
+def _reasons_are_true(step: Transition) -> Iterator[str]:
+    """A further reason, such as "canceled", is the order of an operator or the report of the holder."""
+    for old, new in step.jobs.updated:
+        if new.status != "dead" or (old.status, old.reason) == ("dead", new.reason):
+            continue
+        is_by_holder = reading.is_by_holder(step, old)
+        match new.reason:
+            case "exhausted":
+                is_true = new.attempts >= new.max_attempts
+            case "deadline" if is_by_holder:
+                delay_ms = step.call.get("delay_ms")  # without it, the operation has a backoff of its own
+                is_true = delay_ms is None or step.now_ms + delay_ms >= new.deadline
+            case "deadline":
+                is_true = step.now_ms >= new.deadline
+            case "permanent" if is_by_holder:
+                is_true = step.call.get("outcome") in (None, "permanent")
+            case "permanent":
+                is_true = reading.is_named_by_operator(step, old)
+            case _:
+                is_true = new.reason != "retry" and (is_by_holder or reading.is_by_operator(step, old))
+        if not is_true:
+            facts = f"{new.attempts} of {new.max_attempts} attempts, and a deadline at {new.deadline} ms"
+            yield f"gives {new.id!r} up at {step.now_ms} ms with reason={new.reason!r}, but the job has {facts}"
+
+
+@guarantee(QUEUE_GUARANTEES, "only an operator who names a job changes its deadline, its budget or its backoff")
+def _limits_are_kept(step: Transition) -> Iterator[str]:
+    """A backoff begins when a lease ends. A redrive sets a new deadline, and keeps the budget by default."""
+    for old, new in step.jobs.updated:
+        columns = ["deadline", "max_attempts"]
+        if reading.begins_a_life(step, new):
+            columns = [] if "max_attempts" in step.call else ["max_attempts"]
+        elif reading.is_named_by_operator(step, old):
+            columns = []
+        elif old.status == new.status == "pending" and not reading.is_new_lease(old, new):
+            columns.append("available_at")
+        for column in columns:
+            if getattr(new, column) != getattr(old, column):
+                yield f"changes {column} of {old.id!r} from {getattr(old, column)} to {getattr(new, column)}"
+
+
+@guarantee(QUEUE_GUARANTEES, "a call stores the values that it is given")
+def _arguments_are_stored(step: Transition) -> Iterator[str]:
+    for row, column, allowed in reading.requested_values(step):
+        if getattr(row, column) not in allowed:
+            yield f"stores {column}={getattr(row, column)!r} for {row.id!r}, expected {allowed[0]!r}"
+
+
+# What must happen
+
+
+@guarantee(QUEUE_GUARANTEES, "no job is handed out before its time, or after its deadline")
+def _only_due_jobs_are_leased(step: Transition) -> Iterator[str]:
+    for old, new in step.jobs.updated:
+        is_claimed = reading.is_new_lease(old, new) and not has_ticket(step, old)
+        if is_claimed and old.status in UNFINISHED and not is_due(old, step.now_ms):
+            span = f"from {old.lease_until or old.available_at} ms until {old.deadline} ms"
+            yield f"leases {old.id!r} at {step.now_ms} ms, but the job is due only {span}"
+
+
+@guarantee(QUEUE_GUARANTEES, "a job that is due is handed out, the oldest first")
+def _due_jobs_are_leased(step: Transition) -> Iterator[str]:
+    """An operation may choose among the jobs, as by id or priority. An experiment shows which of them it asks for.
+
+    The same call is made in a queue that has only the due jobs, as if each had just been enqueued. Whatever it leases
+    there, it must lease here: a retry, an expired lease or a near deadline is no reason to pass a job over.
+    """
+    if "owner" not in step.call or step.tickets or step.call.killed_at:
+        return
+    due = [job for job in step.before.jobs if is_due(job, step.now_ms) and job.attempts < job.max_attempts]
+    if not due:
+        return
+    leased = reading.leased_ids(step.before, step.after)
+    as_new = step.before._replace(jobs=tuple(map(_as_new, due)), redrives=())
+    after, _ = step.operation.model(as_new, *step.call.arguments)
+    for job_id in reading.leased_ids(as_new, after):
+        if job_id not in leased:
+            yield f"does not lease {job_id!r}, which is due at {step.now_ms} ms, but would if the job were new"
+    for older, newer in combinations(as_new.jobs, 2):
+        is_alike = older._replace(seq=newer.seq, id=newer.id, deadline=newer.deadline) == newer
+        if is_alike and newer.id in leased and older.id not in leased and newer.id not in step.call.values():
+            yield f"leases {newer.id!r}, although the older job {older.id!r} is due, too"
+
+
+def _as_new(job: Job) -> Job:
+    without_a_past = job._replace(status="pending", attempts=0, token=0, owner=None, lease_until=None, reason=None)
+    return without_a_past._replace(available_at=0, deadline=job.deadline + DURATIONS[-1])
+
+
+@guarantee(QUEUE_GUARANTEES, "the holder of a live lease is not refused")
+def _holders_are_served(step: Transition) -> Iterator[str]:
+    """A call may have nothing to do, as a heartbeat at the deadline. An experiment tells that from a refusal.
+
+    The same call is made as if the lease were the first of the only job, and then also as if it had more time left.
+    """
+    if not step.tickets or step.call.killed_at:
+        return
+    held = [job for job in step.before.jobs if ticket_of(job) in step.tickets and step.now_ms < _end_of_lease(job)]
+    if len(held) < len(step.tickets):  # a batch may be refused as a whole
+        return
+    for job in held:
+        if find_job(step.after, job.id) != job:
+            continue
+        for lease_until in (_end_of_lease(job), job.deadline):
+            first = job._replace(seq=1, attempts=1, token=1, lease_until=lease_until)
+            call = step.call.with_only(ticket_of(first))
+            after, _ = step.operation.model(step.before._replace(jobs=(first,), redrives=()), *call.arguments)
+            if any(each.status != "leased" or _end_of_lease(each) > lease_until for each in after.jobs):
+                yield f"does nothing with the ticket of {job.id!r}, whose lease lasts until {job.lease_until} ms"
+
+
+def _end_of_lease(job: Job) -> int:
+    """An operator can move the deadline into a lease."""
+    return min(job.lease_until or 0, job.deadline)
+
+
+@guarantee(QUEUE_GUARANTEES, "every job can still end, and every dead job can be redriven")
 def _no_job_is_stranded(step: Transition) -> Iterator[str]:
     """Even if its holder dies and no operator steps in, a job ends once its time is up and some worker polls."""
     for job in step.jobs.written:
+        alone = step.after._replace(jobs=(job,))
         if job.status in UNFINISHED:
-            late_ms = max(job.deadline, job.lease_until or 0)
-            alone = step.after._replace(jobs=(job,))
-            polled, _ = OPERATIONS["claim"].model(alone, "poller", late_ms, 1)
+            polled, _ = OPERATIONS["claim"].model(alone, "poller", max(job.deadline, job.lease_until or 0), 1)
             if any(each.status in UNFINISHED for each in polled.jobs):
                 yield f"leaves {job.id!r} {job.status}, and not even a claim after its deadline ends the job"
+        elif job.status == "dead":
+            redriven, _ = OPERATIONS["redrive"].model(alone, job.id, step.now_ms, 1, "note")
+            if any(each.status == "dead" for each in redriven.jobs):
+                yield f"leaves {job.id!r} dead, and a redrive does not bring the job back"
 
 
-def _find(state: worker.State, job_id: str) -> Job | None:
-    return next((job for job in state.jobs if job.id == job_id), None)
+# What a caller is told. A call that is killed tells nothing.
 
 
-def _is_held(job: Job, now_ms: int) -> bool:
-    return job.lease_until is not None and now_ms < job.lease_until
+@guarantee(QUEUE_GUARANTEES, "a call that is refused changes nothing, except that it may quarantine jobs")
+def _refusals_are_true(step: Transition) -> Iterator[str]:
+    """``run_once`` is several transactions, and keeps its claim after an error."""
+    if step.operation.is_transaction and not step.call.killed_at and reading.is_refusal(step.result):
+        quarantined = [new for _, new in step.jobs.updated if new.reason in ("deadline", "exhausted")]
+        rows: list[Job | Audit] = [*step.jobs.written, *step.jobs.removed, *reading.added_audits(step)]
+        for row in rows:
+            if row not in quarantined or step.tickets:
+                yield f"{reading.told(step.result)}, but has written a row for {row.id!r}"
 
 
-def _has_ticket(step: Transition, job: Job) -> bool:
-    ticket = step.call.ticket
-    return ticket is not None and (ticket.id, ticket.token) == (job.id, job.token)
+@guarantee(QUEUE_GUARANTEES, "what a call returns is true of the rows")
+def _answers_are_true(step: Transition) -> Iterator[str]:
+    if step.call.killed_at:
+        return
+    for untruths in (_about_leases, _about_the_new_job, _about_the_status, _about_the_change):
+        for fact in untruths(step):
+            yield f"{reading.told(step.result)}, but {fact}"
 
 
-def _issued_tickets(step: Transition) -> Iterator[Lease]:
-    """Yield the ticket that the call returns, and that of each lease which it writes."""
-    if isinstance(step.result, dict) and step.result.keys() == set(Lease._fields):
-        yield Lease(**step.result)
-    for job in step.jobs.written:
-        old = _find(step.before, job.id)
-        if (ticket := ticket_of(job)) and (old is None or ticket != ticket_of(old)):
-            yield ticket
+def _about_leases(step: Transition) -> Iterator[str]:
+    """A ticket is that of the stored lease, and a worker gets the ticket of each lease that it takes."""
+    returned = reading.tickets_in(step.result)
+    for ticket in returned:
+        job = find_job(step.after, ticket.id)
+        if job is None or ticket != ticket_of(job):
+            yield f"the stored lease of {ticket.id!r} is {job and ticket_of(job)}"
+    if step.operation.is_transaction and not step.tickets:
+        for ticket in reading.written_leases(step):
+            if ticket not in returned:
+                yield f"has also stored {ticket}, which nobody can finish"
+
+
+def _about_the_new_job(step: Transition) -> Iterator[str]:
+    """True says that the job is new, False that the same job is known, and a conflict that its quantity differs."""
+    if (job_id := step.call.get("event.id")) is None:
+        return
+    known = find_job(step.before, job_id)
+    stored = find_job(step.after, job_id)
+    has_that_quantity = stored is not None and stored.qty == step.call.get("event.qty")
+    if step.result is True and known:
+        yield f"{job_id!r} was already in the queue"
+    if isinstance(step.result, bool) and not has_that_quantity:
+        yield f"no row has {job_id!r} with that quantity"
+    if step.result is Error.CONFLICT and (known is None or has_that_quantity):
+        yield f"no row has {job_id!r} with another quantity"
+
+
+def _about_the_status(step: Transition) -> Iterator[str]:
+    for job_id, status in reading.reported_statuses(step):
+        job = find_job(step.after, job_id)
+        if job is None or job.status != status:
+            yield f"{job_id!r} is {job.status if job else 'not in the queue'}"
+
+
+def _about_the_change(step: Transition) -> Iterator[str]:
+    """An operation with hooks is no query. Its True says that it has written, and its number what it has written."""
+    if not step.result or not step.operation.hooks:
+        return
+    if step.result is True or (step.result in STATUSES and step.tickets):
+        if not has_written(step.before, step.after, step.result):
+            yield "has written nothing"
+    elif (number := reading.reported_number(step.result)) and number not in reading.true_numbers(step):
+        yield f"the number of jobs that it has changed is {len(step.jobs.written) + len(step.jobs.removed)}"
 
 
 # The event receiver

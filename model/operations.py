@@ -40,9 +40,14 @@ class Operation:
         return self.model.__name__
 
     @cached_property
+    def positions(self) -> dict[str, int]:
+        """The position of each argument, by its name."""
+        return {argument.name: position for position, argument in enumerate(self.arguments)}
+
+    @cached_property
     def clock_positions(self) -> list[int]:
         """The positions of the arguments that say what time it is."""
-        return [position for position, argument in enumerate(self.arguments) if argument.name in arg.CLOCK_READINGS]
+        return [position for name, position in self.positions.items() if name in arg.CLOCK_READINGS]
 
     def apply(self, state: State, values: Sequence[Any]) -> tuple[State, object]:
         """Run the model. A model that deletes rows need not close the gaps in their numbers."""
@@ -80,14 +85,22 @@ class Operation:
         return self.arguments[len(values)].options(history.at(*self.times_in(values)))
 
     def hooks_reached(self, before: State, after: State, result: object) -> Mapping[str, bool]:
-        """Return the hooks of a call. A call that writes nothing has none, nor has a claim that only quarantines.
-
-        A call may also write the values that are there already, as when a heartbeat is repeated. Its model then returns
-        a new but equal state, and a true result.
-        """
-        if after is before or result is None:
+        """Return the hooks of a call. A call that writes nothing has none, nor has a claim that only quarantines."""
+        if result in (None, []) or not has_written(before, after, result):
             return {}
-        return self.hooks if result or after != before else {}
+        return self.hooks
+
+
+def has_written(before: State, after: State, result: object) -> bool:
+    """Return whether the program runs an INSERT, an UPDATE or a DELETE that matches a row, according to its model.
+
+    The rows alone cannot tell: a heartbeat that is repeated writes the values that are there already. So a model that
+    writes nothing returns the very state that it was given. One that writes the same values builds a new state, as for
+    any other change, and reports success.
+    """
+    if after is before:
+        return False
+    return bool(result) or after != before
 
 
 QUEUE = (

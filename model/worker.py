@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 RETRY_BASE_MS = 100
 RETRY_CAP_MS = 1000
 
+STATUSES = ("leased", "pending", "dead", "done")
 UNFINISHED = ("pending", "leased")
 """The statuses of a job that has not ended."""
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from chaos.__main__ import EXIT_BAD_INPUT, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import selected_targets
-from stateful_tests.parts import WIDEN_OPTION, Failure, Harness
+from stateful_tests.parts import EFFORT_OPTION, WIDEN_OPTION, Failure, Harness, Part
 
 LOG_NAME = "gate.log"
 STDERR = 2
@@ -48,9 +48,16 @@ def run_command(argv: list[str] | None, printable: Callable[[str], str]) -> "Rep
     options = parse_options(argv)
     print(f"seed {options.seed} (--seed {options.seed} repeats this run)", flush=True)
     report = Report(printable)
-    targets = selected_targets(options.worker, options.client)
     harness = Harness(
-        targets, options.seed, options.strict, options.exit_first, options.jobs, options.results, options.widen, report
+        targets=selected_targets(options.worker, options.client),
+        seed=options.seed,
+        strict=options.strict,
+        exit_first=options.exit_first,
+        jobs=options.jobs,
+        results=options.results,
+        widen=options.widen,
+        effort=options.effort,
+        listener=report,
     )
     options.results.mkdir(parents=True, exist_ok=True)
     log_file = options.results / LOG_NAME
@@ -81,8 +88,8 @@ def run(harness: Harness, report: "Report") -> None:
         report.add(failure)
     if report.failures:
         return
-    for name, part in harness.parts():
-        report.run_part(name, part)
+    for part in harness.parts():
+        report.run_part(part)
         if report.reason_to_stop or (report.failures and harness.exit_first):
             return
 
@@ -93,7 +100,8 @@ def parse_options(argv: list[str] | None) -> argparse.Namespace:
     add("--worker", type=Path, metavar="PATH", help="lease queue solution to test")
     add("--client", type=Path, metavar="PATH", help="event receiver solution to test")
     add("--seed", type=int, default=random.randrange(1_000_000), metavar="N", help="random seed (default: a new one)")
-    add("--strict", action="store_true", help="also check the `should` clauses of the contracts")
+    add("--strict", action="store_true", help="check the `should` clauses in any solution, as in the shipped ones")
+    add("--effort", **EFFORT_OPTION)
     add("--widen", **WIDEN_OPTION)
     add("-x", dest="exit_first", action="store_true", help="stop at the first failure")
     add("-n", dest="jobs", type=int, default=os.cpu_count() or 1, metavar="N", help="processes (default: one per CPU)")
@@ -121,13 +129,13 @@ class Report:
     def reason_to_stop(self) -> str | None:
         return next((failure.reason_to_stop for failure in self.failures if failure.reason_to_stop), None)
 
-    def run_part(self, name: str, part: Callable[[], None]) -> None:
-        self._part = name
+    def run_part(self, part: Part) -> None:
+        self._part = part.name
         self._passed = 0
         self._failed = 0
         started = time.monotonic()
-        part()
-        self._print(f"{self._row()} in {time.monotonic() - started:.0f} s")
+        part.run()
+        self._print(f"{self._row()} in {time.monotonic() - started:.0f} s" if part.is_timed else self._row())
         for line in sorted(self._summaries):
             self._print(f"  {line}")
         self._summaries.clear()

@@ -33,7 +33,7 @@ class Comparison:
         with ExitStack() as cleanup:
             self.path = Path(cleanup.enter_context(temporary_directory()), "data.db")
             with self._comparing():
-                self.con = target.open(module, self.path)
+                self._connect()
                 cleanup.callback(self._disconnect)
                 if state != target.model.State():
                     write_rows(self.path, state)
@@ -52,7 +52,7 @@ class Comparison:
             result = result_of(partial(self._perform, call), self.target.model.Error)
             assert_same(result, expected, f"{step.function}()")
             assert not self.con.in_transaction, "a transaction is left open"
-            assert_same(self.target.read_committed(self.path), self.state, "rows")
+            assert_same(self.target.read(self._reader), self.state, "rows")
         return step
 
     def _perform(self, call: Call) -> object:
@@ -69,17 +69,22 @@ class Comparison:
         real = _real_call(call, self.module)
         return getattr(self.module, real.function)(self.con, *real.arguments, **real.keywords)
 
+    def _connect(self) -> None:
+        self.con = self.target.open(self.module, self.path)
+        self._reader = sqlite3.connect(self.path, timeout=0)  # sees only what is committed
+
     def _disconnect(self) -> None:
+        self._reader.close()
         self.con.close()
 
     def _reopen(self) -> None:
         self._disconnect()
-        self.con = self.target.open(self.module, self.path)
+        self._connect()
 
     def _kill(self, call: RealCall, hook: str) -> None:
         self._disconnect()
         kill_at(hook, self.target.of(self.module), self.path, call)
-        self.con = self.target.open(self.module, self.path)
+        self._connect()
 
     @contextmanager
     def _comparing(self) -> Iterator[None]:
@@ -141,6 +146,8 @@ class Mismatch(AssertionError):
     def __init__(self, transcript: Transcript) -> None:
         super().__init__(str(transcript))
         self.transcript = transcript
+        self.target = transcript.target
+        self.calls = [step.call for step in transcript.steps]
 
 
 def describe(error: BaseException) -> str:

@@ -8,11 +8,11 @@ import pytest
 
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import Client, Worker
-from stateful_tests.journal import JOURNAL, shown
-from stateful_tests.parts import HANGS, WIDEN_OPTION, WRONG_MODEL
+from stateful_tests.call_log import CALL_LOG, shown
+from stateful_tests.parts import EFFORT_OPTION, HANGS, WIDEN_OPTION, WRONG_MODEL
 from stateful_tests.reports import report_on
 from stateful_tests.scenarios import Program
-from stateful_tests.support import MAX_SHRINKING_S, temporary_directory
+from stateful_tests.support import EFFORT, temporary_directory
 from stateful_tests.violations import Violation
 from stateful_tests.watchdog import WATCHDOG
 
@@ -22,6 +22,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         parser.addoption(f"--{name}", type=Path, metavar="PATH", help=f"run stateful_tests on this file, not {name}.py")
     parser.addoption("--results", type=Path, metavar="DIR", help=f"for regression tests (default: {DEFAULT_RESULTS})")
     parser.addoption("--widen", **WIDEN_OPTION)
+    parser.addoption("--effort", **EFFORT_OPTION)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    EFFORT.factor = config.getoption("effort", 1)
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Start the longest state machine first, so that the other tests run while it does."""
+
+    def length(item: pytest.Item) -> int:
+        machine = getattr(getattr(item, "cls", None), "machine", None)
+        return machine.sequences * machine.steps if machine else 0
+
+    items.sort(key=length, reverse=True)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -44,14 +59,14 @@ def pytest_runtest_makereport(
 
 def pytest_assertrepr_compare(op: str, left: object, right: object) -> list[str] | None:
     """Explain a comparison in one line. The properties have the actual value on the left."""
-    if op in ("==", "is") and JOURNAL.lines():
+    if op in ("==", "is") and CALL_LOG.lines():
         return [f"got {shown(left)}, expected {shown(right)}"]
     return None
 
 
 @pytest.fixture(autouse=True)
 def _watch_calls() -> Iterator[None]:
-    JOURNAL.start_over()
+    CALL_LOG.start_over()
     with WATCHDOG.running():
         yield
 
@@ -65,7 +80,7 @@ def programs(pytestconfig: pytest.Config) -> dict[str, Program]:
         target = target_type(file) if file else target_type.shipped()
         if not target.file.is_file():
             pytest.fail(f"{target.file} is not a Python file", pytrace=False)
-        programs[target.name] = Program(target, JOURNAL.attach(target.load()))
+        programs[target.name] = Program(target, CALL_LOG.attach(target.load()))
     return programs
 
 
@@ -84,9 +99,3 @@ def path() -> Iterator[Path]:
     """A name for a database file, which does not exist yet."""
     with temporary_directory() as directory:
         yield Path(directory, "data.db")
-
-
-@pytest.fixture(autouse=True)
-def _limit_shrinking(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hypothesis has no setting for this. Its manual says to patch the constant."""
-    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", MAX_SHRINKING_S)

@@ -9,7 +9,7 @@ from typing import Any
 from unittest import mock
 
 from chaos.targets import Target
-from stateful_tests.journal import JOURNAL, shown
+from stateful_tests.call_log import CALL_LOG, shown
 
 
 @dataclass
@@ -26,7 +26,7 @@ class Trap:
         self.position -= 1
         if self.position == -1:
             self.statement = statement
-            JOURNAL.comment(f"{shown(' '.join(statement.split()))} raises {self.error.__name__}")
+            CALL_LOG.comment(f"{shown(' '.join(statement.split()))} raises {self.error.__name__}")
             raise self.error
 
 
@@ -59,5 +59,5 @@ def failing_statement(target: Target, error: type[BaseException]) -> Iterator[tu
 
     # The program is imported again, in case it says `from sqlite3 import connect`.
     with ExitStack() as cleanup, mock.patch("sqlite3.connect", connect_with_trap):
-        JOURNAL.start_over()
-        yield JOURNAL.attach(target.load()), trap
+        CALL_LOG.start_over()
+        yield CALL_LOG.attach(target.load()), trap

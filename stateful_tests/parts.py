@@ -1,9 +1,12 @@
-"""Runs the parts of the harness for ``python -m stateful_tests``, and passes on each outcome as it comes."""
+"""Runs the parts of the harness for ``python -m stateful_tests``, and passes on the outcome of each test."""
 
+import argparse
+import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import pytest
 
@@ -13,6 +16,8 @@ from chaos.targets import Client, Target, Worker
 
 STATEFUL_TESTS = "stateful_tests"
 REGRESSIONS = "stateful_tests/regressions"
+CHAOS_ROUNDS = 2
+"""The kills at each hook, at an effort of 1. The state machines and the engine kill there, too."""
 HANG_TIMEOUT_S = 300
 """For a whole test. This matters only where ``watchdog.py`` cannot interrupt a call."""
 
@@ -26,6 +31,21 @@ WIDEN_OPTION = {
     "default": 0,
     "metavar": "N",
     "help": "add 1 or 2 to the bounds of the model check",
+}
+
+
+def positive_number(text: str) -> float:
+    number = float(text)
+    if not 0 < number < math.inf:
+        raise argparse.ArgumentTypeError(f"expected a positive number, not {text}")
+    return number
+
+
+EFFORT_OPTION = {
+    "type": positive_number,
+    "default": 1,
+    "metavar": "N",
+    "help": "multiply the numbers of random sequences, examples and kills by N (default: 1)",
 }
 
 PYTEST_OPTIONS = (
@@ -57,7 +77,15 @@ class Listener(Protocol):
         """Take note of how much a test has covered."""
 
 
-@dataclass(frozen=True)
+class Part(NamedTuple):
+    """A row of the report."""
+
+    name: str
+    run: Callable[[], None]
+    is_timed: bool = True
+
+
+@dataclass(frozen=True, kw_only=True)
 class Harness:
     """The settings of one run. Each part prints its full output, and tells the listener its outcomes."""
 
@@ -68,6 +96,7 @@ class Harness:
     jobs: int
     results: Path
     widen: int
+    effort: float
     listener: Listener
 
     def untestable_files(self) -> list[Failure]:
@@ -75,30 +104,59 @@ class Harness:
         command = python_command("chaos", *self._file_options())
         return [Failure("harness", reason, [], command) for reason in map(why_untestable, self.targets) if reason]
 
-    def parts(self) -> Iterator[tuple[str, Callable[[], None]]]:
-        """Yield the parts by name. One bug often fails several, so those whose reports are clearer come first."""
-        yield "regressions", self._run_regressions
-        # A search is as long as its bounds make it, so it has no timeout.
-        yield "model check", lambda: self._run_stateful_tests("model_check", timeout_s=0)
-        yield "state machines", lambda: self._run_stateful_tests("machine")
-        yield "chaos", self._run_chaos
-        # Without --strict, the engine gives only a warning for a `should` clause.
-        others = "not model_check and not machine" + ("" if self.strict else " and not should")
-        yield "properties", lambda: self._run_stateful_tests(others)
+    def parts(self) -> Iterator[Part]:
+        """Yield the parts. One bug often fails several, so those whose reports are clearer come first.
+
+        The queue's state machine is one long test. The properties run on the other processors meanwhile, and their
+        outcomes wait for their turn.
+        """
+        properties: list[Failure | None] = []
+        yield Part("regressions", self._run_regressions)
+        yield Part("model check", self._run_model_check)
+        yield Part("state machines", partial(self._run_machines, properties))
+        yield Part("chaos", self._run_chaos)
+        yield Part("properties", partial(self._report_properties, properties), is_timed=False)
 
     def _run_regressions(self) -> None:
         """Run all kept tests. Their names are up to the user, and need not say which program they check."""
         if any(file.name != "__init__.py" for file in Path(REGRESSIONS).rglob("*.py")):
-            self._run_pytest(REGRESSIONS, jobs=1, timeout_s=HANG_TIMEOUT_S)
+            self._run_pytest(REGRESSIONS, jobs=1)
 
-    def _run_stateful_tests(self, markers: str, timeout_s: int = HANG_TIMEOUT_S) -> None:
-        selection = [f"--ignore={REGRESSIONS}", "-m", markers]
-        for name in {Worker.name, Client.name} - {target.name for target in self.targets}:
-            selection += ["-k", f"not {name}"]
-        self._run_pytest(STATEFUL_TESTS, *selection, jobs=self.jobs, timeout_s=timeout_s)
+    def _run_model_check(self) -> None:
+        """A search is as long as its bounds make it, so it has no timeout."""
+        outcomes: list[Failure | None] = []
+        self._run_pytest(STATEFUL_TESTS, *self._selection("model_check"), timeout_s=0, later=outcomes)
+        self._report_in_order(outcomes)
+
+    def _run_machines(self, properties: list[Failure | None]) -> None:
+        timeout_s = math.ceil(HANG_TIMEOUT_S * max(1, self.effort))
+        self._run_pytest(STATEFUL_TESTS, *self._selection("not model_check"), timeout_s=timeout_s, later=properties)
+
+    def _report_properties(self, outcomes: list[Failure | None]) -> None:
+        if not outcomes:
+            command = python_command("pytest", STATEFUL_TESTS)
+            self.listener.add(Failure(STATEFUL_TESTS, "no property has run", [], command))
+        self._report_in_order(outcomes)
+
+    def _report_in_order(self, outcomes: list[Failure | None]) -> None:
+        """The first failure is shown in full, so it must not depend on which process was faster."""
+        for failure in sorted(outcomes, key=lambda failure: failure.name if failure else ""):
+            self.listener.add(failure)
+            if failure and self.exit_first:
+                return
+
+    def _selection(self, markers: str) -> list[str]:
+        """Return the arguments for pytest that select these tests of the programs under test."""
+        names = [target.name for target in self.targets]
+        left_out = [name for name in (Worker.name, Client.name) if name not in names]
+        if not self.strict:  # the engine then gives only a warning for a `should` clause
+            left_out += [f"(should and {target.name})" for target in self.targets if not target.is_shipped]
+        keywords = " and ".join(f"not {each}" for each in left_out)
+        return [f"--ignore={REGRESSIONS}", "-m", markers, "-k", keywords]
 
     def _run_chaos(self) -> None:
-        for experiment in (each for target in self.targets for each in experiments_on(target, self.seed)):
+        rounds = math.ceil(CHAOS_ROUNDS * self.effort)
+        for experiment in (each for target in self.targets for each in experiments_on(target, self.seed, rounds)):
             try:
                 print(f"{experiment.title}: {experiment.run()}")
             except process.Failure as failure:
@@ -112,17 +170,27 @@ class Harness:
             else:
                 self.listener.add(None)
 
-    def _run_pytest(self, directory: str, *arguments: str, jobs: int, timeout_s: int) -> None:
+    def _run_pytest(
+        self,
+        directory: str,
+        *arguments: str,
+        jobs: int | None = None,
+        timeout_s: int = HANG_TIMEOUT_S,
+        later: list[Failure | None] | None = None,
+    ) -> None:
+        """Run some tests. If ``later`` is given, it gets the outcomes of those that are not state machines."""
         options = [f"--hypothesis-seed={self.seed}", *self._file_options()]
         if self.results != DEFAULT_RESULTS:
             options.append(f"--results={self.results}")
         if self.widen:
             options.append(f"--widen={self.widen}")
-        plugin = _Plugin(self.listener, options)
+        if self.effort != 1:
+            options.append(f"--effort={self.effort!r}")
+        plugin = _Plugin(self.listener, options, later, exit_first=self.exit_first)
         # With at least one xdist worker, the code under test cannot end or change this process.
-        limits = [f"-n{max(1, jobs)}", "-o", f"faulthandler_timeout={timeout_s}"]
+        limits = [f"-n{max(1, jobs or self.jobs)}", "-o", f"faulthandler_timeout={timeout_s}"]
         if self.exit_first:  # a worker finishes all the tests that it has been given, so give it few at a time
-            limits += ["-x", "--dist=load", "--maxschedchunk=1"]
+            limits += ["--dist=load", "--maxschedchunk=1"]
         status = pytest.main([directory, *arguments, *options, *PYTEST_OPTIONS, *limits], [plugin])
         if plugin.was_interrupted:
             raise KeyboardInterrupt
@@ -137,11 +205,18 @@ class Harness:
 class _Plugin:
     """A pytest plugin that tells the listener the outcome of each test."""
 
-    def __init__(self, listener: Listener, options: list[str]) -> None:
+    def __init__(
+        self, listener: Listener, options: list[str], later: list[Failure | None] | None, *, exit_first: bool
+    ) -> None:
         self._listener = listener
         self._options = options
+        self._later = later
+        self._exit_first = exit_first
         self.has_failure = False
         self.was_interrupted = False
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        self._controller = session.config.pluginmanager.get_plugin("dsession")  # of xdist
 
     def command_for(self, test: str) -> str:
         return python_command("pytest", "-q", "-n0", test, *self._options)
@@ -152,7 +227,7 @@ class _Plugin:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.passed and report.when == "call":
-            self._listener.add(None)
+            self._pass_on(report, None)
             if summary := dict(report.user_properties).get("summary"):
                 self._listener.add_summary(summary)
         if not report.failed:
@@ -174,4 +249,13 @@ class _Plugin:
         self.has_failure = True
         name = report.nodeid.removeprefix(f"{STATEFUL_TESTS}/")
         reason_to_stop = dict(getattr(report, "user_properties", ())).get("reason_to_stop")
-        self._listener.add(Failure(name, problem, details, self.command_for(report.nodeid), reason_to_stop))
+        self._pass_on(report, Failure(name, problem, details, self.command_for(report.nodeid), reason_to_stop))
+
+    def _pass_on(self, report: pytest.TestReport | pytest.CollectReport, failure: Failure | None) -> None:
+        """Unlike pytest's own -x, this lets no property stop a state machine, so a seed decides what is shown."""
+        if self._later is not None and isinstance(report, pytest.TestReport) and "machine" not in report.keywords:
+            self._later.append(failure)
+            return
+        self._listener.add(failure)
+        if failure and self._exit_first:
+            self._controller.shouldstop = "stopping after the first failure"

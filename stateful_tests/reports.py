@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from chaos.runner import short_path
+from stateful_tests.call_log import CALL_LOG
 from stateful_tests.comparison import Mismatch, describe
-from stateful_tests.journal import JOURNAL
 from stateful_tests.machine import Unchecked
 from stateful_tests.regression_writer import write_regression_test
 from stateful_tests.transcript import Transcript
@@ -30,7 +30,7 @@ def report_on(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException]
             return f"{error}\n\n{_how_to_keep(error, results)}"
         case Unchecked():
             return str(error)
-    return _report_on_property(item, raised) if JOURNAL.lines() else None
+    return _report_on_property(item, raised) if CALL_LOG.lines() else None
 
 
 def _how_to_keep(failure: Transcript | Violation, directory: Path) -> str:
@@ -55,5 +55,5 @@ def _report_on_property(item: pytest.Function, raised: pytest.ExceptionInfo[Base
         details = [*own_details, f"expected: {expectation}"]
     in_test = [entry for entry in raised.traceback if entry.path == item.path]
     where = [f"checked at {short_path(item.path)}:{entry.lineno + 1}" for entry in in_test[-1:]]
-    calls = [f"    {line}" for line in JOURNAL.lines()]
+    calls = [f"    {line}" for line in CALL_LOG.lines()]
     return "\n".join([problem, "", *calls, "", *(f"  {line.strip()}" for line in [*details, *where]), ""])

@@ -21,11 +21,22 @@ from model.arguments import JOB_IDS, TIMES, History
 from model.calls import Call, Transition, predict
 from model.operations import QUEUE, Choose, Operation
 from model.tables import State
-from stateful_tests.journal import JOURNAL
+from model.worker import STATUSES
+from stateful_tests.call_log import CALL_LOG
 from stateful_tests.support import assert_same, result_of, temporary_directory
 from stateful_tests.transcript import rows_in_file
 
-STATUSES = ("leased", "pending", "dead", "done")
+_DUE = worker_model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
+BUSY_QUEUE = worker_model.State(
+    (
+        _DUE,
+        _DUE._replace(seq=2, id="b", status="leased", owner="v", lease_until=100),
+        _DUE._replace(seq=3, id="c", status="dead", reason="permanent"),
+        _DUE._replace(seq=4, id="d", deadline=1),
+        _DUE._replace(seq=5, id="e", status="done"),
+    )
+)
+"""At 10 ms, every operation has something to do in this queue."""
 
 
 @dataclass(frozen=True)
@@ -144,7 +155,7 @@ class Program:
     @contextmanager
     def database(self, state: State) -> Iterator["Database"]:
         """Open a new database with the program, and put this state into it."""
-        JOURNAL.start_over()
+        CALL_LOG.start_over()
         with temporary_directory() as directory:
             path = Path(directory, "data.db")
             with closing(self.target.open(self.module, path)) as con:
@@ -200,4 +211,4 @@ def write_rows(path: Path, state: State) -> None:
                 insert = f"INSERT INTO {table} ({', '.join(columns)}) VALUES (:{', :'.join(columns)})"  # noqa: S608 - likewise
                 con.executemany(insert, (row._asdict() for row in rows))
     for line in rows_in_file(state):
-        JOURNAL.comment(line)
+        CALL_LOG.comment(line)

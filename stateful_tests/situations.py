@@ -12,7 +12,7 @@ from typing import Any
 
 from chaos.targets import Target
 from model import client, worker
-from model.arguments import HUGE_SEQ, QUANTITIES, TICKET, History
+from model.arguments import HUGE_SEQ, QUANTITIES, TICKET, TICKET_LIST, History
 from model.calls import Transition
 from model.operations import OPERATIONS
 from model.tables import State
@@ -30,6 +30,8 @@ class Case:
     result: Any
     arguments: dict[str, Any]
     now_ms: int
+    ticket: Any
+    """The ticket of the call, or the first of its list."""
     job: Any = None
     """The job's row before the call or, if the call has added the job, after it."""
     new: Any = None
@@ -61,11 +63,11 @@ class Case:
     def differences(self) -> list[str] | None:
         """How the call's ticket differs from that of the job's live lease, as in "a lower token". None without one."""
         current = worker.ticket_of(self.job)
-        if current is None or self.now_ms >= min(current.lease_until, self.job.deadline):
+        if current is None or self.ticket is None or self.now_ms >= min(current.lease_until, self.job.deadline):
             return None
         differences = []
         for name, value in current._asdict().items():
-            given = self.arguments["ticket"][name]
+            given = getattr(self.ticket, name)
             if given != value:
                 how = "another" if isinstance(value, str) else "a lower" if given < value else "a higher"
                 differences.append(f"{how} {name}")
@@ -74,13 +76,12 @@ class Case:
     @property
     def has_ticket(self) -> bool:
         """Whether the call has the ticket of the job's lease, which may have expired."""
-        return worker.Lease(**self.arguments["ticket"]) == worker.ticket_of(self.job)
+        return self.ticket is not None and self.ticket == worker.ticket_of(self.job)
 
     @property
     def has_old_ticket(self) -> bool:
         """Whether the call has the real ticket of an earlier lease of the job."""
-        ticket = worker.Lease(**self.arguments["ticket"])
-        return ticket.id == self.job.id and ticket in self.history.tickets and not self.has_ticket
+        return self.ticket in self.history.tickets and self.ticket.id == self.job.id and not self.has_ticket
 
     @property
     def last_seq(self) -> int:
@@ -108,7 +109,7 @@ WITH_A_TICKET: Situations = {
     "an old ticket for a job without a lease": lambda c: c.has_old_ticket and c.job.status != "leased",
     **{f"a ticket with {each}": lambda c, each=each: c.differences == [each] for each in DIFFERENCES},
 }
-"""These two groups apply to every operation that takes a ticket."""
+"""These two groups apply to every operation that takes a ticket, or a list of tickets."""
 
 SITUATIONS: dict[str, Situations] = {
     "enqueue": {
@@ -282,7 +283,7 @@ SITUATIONS: dict[str, Situations] = {
 @cache
 def _conditions(name: str) -> Situations:
     operation = OPERATIONS[name]
-    takes_ticket = TICKET in operation.arguments
+    takes_ticket = TICKET in operation.arguments or TICKET_LIST in operation.arguments
     conditions = {
         **(WITH_A_TICKET_AND_A_TIME if takes_ticket and operation.clock_positions else {}),
         **(WITH_A_TICKET if takes_ticket else {}),
@@ -327,7 +328,8 @@ def _effect(step: Transition) -> str:
 
 
 def _cases(step: Transition) -> list[Case]:
-    case = partial(Case, step.history, step.after, step.result, step.call.by_name(), step.now_ms)
+    ticket = step.tickets[0] if step.tickets else None
+    case = partial(Case, step.history, step.after, step.result, step.call.by_name(), step.now_ms, ticket)
     if not isinstance(step.after, worker.State):
         return [case()]
     before = {job.id: job for job in step.before.jobs}

@@ -1,8 +1,10 @@
 """Shared by all tests here: settings, a directory for the database, and a strict comparison."""
 
+import math
 import os
 import tempfile
 from collections.abc import Callable
+from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 from unittest.mock import Mock
@@ -10,18 +12,31 @@ from unittest.mock import Mock
 import psutil
 from hypothesis import Phase, settings
 
-SETTINGS = settings(
-    max_examples=200,
-    derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
-    print_blob=True,
-    phases=set(settings().phases) - {Phase.explain},  # it takes longer than all other phases together
-    report_multiple_bugs=False,
-)
-
-MAX_SHRINKING_S = 15
-"""The limit for Hypothesis's shrinker, whose own is five minutes."""
-
 RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
+
+
+@dataclass
+class Effort:
+    """The value of ``--effort``. ``conftest.py`` sets it before the tests are imported."""
+
+    factor: float = 1
+
+    def scale(self, count: int) -> int:
+        return math.ceil(count * self.factor)
+
+
+EFFORT = Effort()
+
+
+def examples(count: int) -> settings:
+    """Return the settings for a test that draws this many examples at an effort of 1."""
+    return settings(
+        max_examples=EFFORT.scale(count),
+        derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
+        print_blob=True,
+        phases=set(settings().phases) - {Phase.explain},  # it takes longer than all other phases together
+        report_multiple_bugs=False,
+    )
 
 
 def temporary_directory() -> tempfile.TemporaryDirectory[str]:
@@ -91,6 +106,8 @@ def count_descriptors(path: Path) -> int:
 
 def assert_same(actual: object, expected: object, name: str) -> None:
     """Assert that two values are equal and have the same types (1 is not True). Name the first part that differs."""
+    if type(actual) is type(expected) and hasattr(expected, "_fields") and repr(actual) == repr(expected):
+        return  # a shortcut for rows, whose values come from SQLite
     if isinstance(actual, dict) and isinstance(expected, dict) and actual.keys() == expected.keys():
         for key in expected:
             assert_same(actual[key], expected[key], f"{name}[{key!r}]")

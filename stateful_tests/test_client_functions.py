@@ -4,14 +4,14 @@ import sqlite3
 from contextlib import closing, suppress
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.targets import Client
 from model import client as model
 from model.calls import Call
-from stateful_tests.journal import JOURNAL
-from stateful_tests.support import SETTINGS, assert_same, result_of
+from stateful_tests.call_log import CALL_LOG
+from stateful_tests.support import assert_same, examples, result_of
 
 # parse_line
 
@@ -25,7 +25,7 @@ TYPOS = [b"0", b"+", b"-", b"_", b" ", b"\t", b"\r", b"\n", b"e", "\N{ARABIC-IND
 def check_line(client, line):
     if len(line) == model.MAX_LINE_BYTES + 1:
         return  # the exercise does not say whether the LF counts
-    JOURNAL.start_over()
+    CALL_LOG.start_over()
     event = model.parse_line(line)
     expected = model.Error.BAD_LINE if event is None else tuple(event)
     result = result_of(lambda: client.parse_line(line), model.Error)
@@ -33,7 +33,7 @@ def check_line(client, line):
     assert_same(pair, expected, f"parse_line({line!r})")
 
 
-@settings(SETTINGS, max_examples=100)
+@examples(25)
 @given(event=EVENTS)
 def test_a_line_and_every_typo_in_it_are_parsed_as_the_model_does(client, event):
     line = model.format_line(*event)
@@ -51,16 +51,16 @@ def test_a_bad_line_is_a_value_error(client):
 # replay
 
 
-@SETTINGS
+@examples(50)
 @given(first=st.integers(0, 10), length=st.integers(1, 128), limit=st.integers(1, 16), delta=st.integers(-9, 9))
 def test_replay_returns_the_events_after_the_cursor_unless_the_next_one_is_gone(client, first, length, limit, delta):
     log = [(seq, seq * delta % 1000) for seq in range(first, first + length)]
     for cursor in range(-1, first - 1):
-        JOURNAL.start_over()
+        CALL_LOG.start_over()
         with pytest.raises(client.ResyncRequired):
             client.replay(log, cursor, limit)
     for cursor in range(first - 1, first + length):
-        JOURNAL.start_over()
+        CALL_LOG.start_over()
         assert client.replay(log, cursor, limit) == [(seq, delta) for seq, delta in log if seq > cursor][:limit]
 
 

@@ -6,14 +6,14 @@ The calls of ``asyncio.sleep`` take no real time; see ``network.py``.
 import asyncio
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.targets import Client
 from model import client as model
 from model.operations import OPERATIONS
 from stateful_tests.network import FOREVER_S, TIMEOUT_S, run_session
-from stateful_tests.support import SETTINGS, assert_same, count_descriptors
+from stateful_tests.support import assert_same, count_descriptors, examples
 
 TWO_EVENTS = b"EVENT 0 7\nEVENT 1 -2\n"
 
@@ -42,7 +42,7 @@ def sending(pieces, received):
     return publish
 
 
-@settings(SETTINGS, max_examples=30)
+@examples(10)
 @given(cuts=st.lists(st.integers(1, len(TWO_EVENTS) - 1), max_size=3, unique=True).map(sorted))
 def test_a_session_matches_the_model_however_the_bytes_arrive(programs, client, cuts):
     pieces = [TWO_EVENTS[start:end] for start, end in zip([0, *cuts], [*cuts, None], strict=True)]

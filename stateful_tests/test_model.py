@@ -9,8 +9,8 @@ from stateful_tests.violations import check_calls
 
 SCOPES = {
     "worker-one-job": (Worker, checker.one_job),
+    "client": (Client, checker.events),  # xdist hands out two tests at a time, so this keeps the long ones apart
     "worker-several-jobs": (Worker, checker.several_jobs),
-    "client": (Client, checker.events),
 }
 
 

@@ -1,26 +1,27 @@
 """Each call of both programs is one transaction: in any state, with a hook that raises, a lock, or a rival."""
 
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.targets import Client, Worker
 from model.calls import predict
 from model.operations import OPERATIONS
+from stateful_tests.call_log import CALL_LOG
 from stateful_tests.comparison import compare
-from stateful_tests.journal import JOURNAL
-from stateful_tests.scenarios import Program, scenarios, write_rows
-from stateful_tests.support import SETTINGS, Cancelled, assert_same
-from stateful_tests.transcript import different_rows
+from stateful_tests.prefixes import prefixes
+from stateful_tests.rivals import Race
+from stateful_tests.scenarios import Program, scenarios
+from stateful_tests.support import Cancelled, assert_same, examples
 
 pytestmark = pytest.mark.slow  # `tox run -e gate` runs these for every commit, so `tox run` need not
 
 LOCKED = "database is locked"
-FEWER = settings(SETTINGS, max_examples=60)
+FEWER = examples(15)
 
 
 @dataclass(frozen=True)
@@ -45,7 +46,7 @@ def operation(request, programs):
     return Transaction(programs[program], scenarios(OPERATIONS[name]))
 
 
-@settings(SETTINGS, max_examples=400)
+@examples(80)
 @given(data=st.data(), answer=st.sampled_from([False, True]))
 def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation, data, answer):
     scenario = data.draw(operation.scenarios)
@@ -84,7 +85,7 @@ def test_the_error_of_a_hook_propagates_and_undoes_what_is_not_committed(operati
 
 
 @pytest.mark.should
-@settings(SETTINGS, max_examples=30)
+@examples(6)
 @given(data=st.data())
 def test_a_base_exception_of_a_hook_is_treated_like_any_error(operation, data):
     scenario = data.draw(operation.scenarios)
@@ -111,7 +112,7 @@ def raise_once(error, at):
 
     def fault(hook):
         if hook == at and errors:
-            JOURNAL.comment(f"the hook {hook} raises {error!r}")
+            CALL_LOG.comment(f"the hook {hook} raises {error!r}")
             raise errors.pop()
 
     return fault
@@ -130,7 +131,7 @@ def test_a_call_that_meets_a_lock_fails_and_changes_nothing(operation, data, beg
             is_wal = other.execute("PRAGMA journal_mode").fetchall() == [("wal",)]  # there, a reader blocks nothing
             other.execute("BEGIN IMMEDIATE" if is_wal else begin)
             other.execute("SELECT * FROM sqlite_master").fetchall()
-            JOURNAL.comment(f"during the next call, another connection has run {begin} and a SELECT")
+            CALL_LOG.comment(f"during the next call, another connection has run {begin} and a SELECT")
             try:
                 result = database.call(scenario.call, hooks.append)
             except sqlite3.OperationalError:
@@ -167,56 +168,31 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation,
         assert any("BEGIN IMMEDIATE" in each for each in statements), f"{name}() writes without BEGIN IMMEDIATE"
 
 
-@settings(SETTINGS, max_examples=100)
+@examples(20)
 @given(data=st.data())
 def test_a_call_and_its_rival_behave_as_if_one_came_first(operation, data):
-    """The rival is the model itself. It makes its call just before one of the statements, unless the file is locked."""
     scenario = data.draw(operation.scenarios)
-    between, result = predict(scenario.state, scenario.call)
-    end, rival_result = predict(between, scenario.rival)
-    call_first = (result, rival_result, end)
-    between, rival_result = predict(scenario.state, scenario.rival)
-    end, result = predict(between, scenario.call)
-    rival_first = (result, rival_result, end)
-
-    for outcome in races(operation, scenario):
-        if outcome not in (call_first, rival_first):
-            lines = [
-                f"{scenario.call.operation}() has a race condition: no order of the two calls has this outcome",
-                f"if the call came first, the two would give {call_first[0]!r} and {call_first[1]!r}",
-                f"if its rival came first, they would give {rival_first[0]!r} and {rival_first[1]!r}",
-                *different_rows({"with the rival first": rival_first[2], "SQLite has": outcome[2]}),
-            ]
-            raise AssertionError("\n".join(lines))
+    Race(scenario.state, scenario.call, (scenario.rival,)).check(operation.program)
 
 
-def races(operation, scenario):
-    """Yield both results and the final rows, once for each statement before which the rival can make its call."""
-    position = 0
-    while True:
-        statements, outcome = race(operation, scenario, position)
-        if outcome is not None:
-            yield outcome
-        position += 1
-        if position >= statements:
-            return
+@pytest.mark.parametrize("name", [Worker.name, Client.name])
+def test_a_call_uses_only_what_it_has_read_under_the_lock(programs, name):
+    program = programs[name]
+    target = type(program.target)
+    for race in dict.fromkeys(race for prefix in prefixes(target).values() for race in races_in(prefix, target)):
+        race.check(program)
 
 
-def race(operation, scenario, position):
-    """Return the number of statements of the call, and the outcome unless the rival was locked out."""
-    statements = []
-    rival_results = []
-    with operation.program.database(scenario.state) as database:
+def races_in(prefix, target):
+    """Let the last call overlap with itself, with the one before it, and with all calls since any earlier moment.
 
-        def before_statement(sql):
-            if len(statements) == position:
-                with suppress(sqlite3.OperationalError):
-                    after, result = predict(database.committed(), scenario.rival)
-                    write_rows(database.path, after)
-                    rival_results.append(result)
-                    JOURNAL.comment(f"because a rival has run {scenario.rival} before the {sql.split()[0]}: {result!r}")
-            statements.append(sql)
-
-        database.con.set_trace_callback(before_statement)
-        result = database.call(scenario.call)
-        return len(statements), ((result, rival_results[0], database.committed()) if rival_results else None)
+    A rival with several calls can claim a job and retry it, so that the job is pending as it was before.
+    """
+    if all(OPERATIONS[call.operation].is_transaction and not call.killed_at for call in prefix):
+        empty = target.model.State()
+        last = prefix[-1]
+        yield Race(empty, last, rival=(last,), earlier=prefix[:-1])
+        if len(prefix) > 1:
+            yield Race(empty, prefix[-2], rival=(last,), earlier=prefix[:-2])
+        for split in range(len(prefix) - 1):
+            yield Race(empty, last, rival=prefix[split:-1], earlier=prefix[:split])

@@ -17,9 +17,9 @@ from model import worker as model
 from model.arguments import ATTEMPTS, DURATIONS, History, Kind
 from model.calls import Call, predict
 from model.operations import OPERATIONS, QUEUE
-from stateful_tests.journal import JOURNAL
+from stateful_tests.call_log import CALL_LOG
 from stateful_tests.scenarios import typical_call
-from stateful_tests.support import SETTINGS, assert_same
+from stateful_tests.support import assert_same, examples
 
 
 class Int(int):
@@ -105,6 +105,8 @@ def declared_parameters():
             if isinstance(argument.allowed, dict):
                 yield name, dicts(VALID_ARGUMENTS[operation.name][argument.name])
                 yield from ((f"{name}.{key}", values_for(allowed)) for key, allowed in argument.allowed.items())
+            elif argument.allowed is Kind.TICKET_LIST:  # a malformed ticket must keep the one before it from acting
+                yield name, Values([[TICKET]], [[TICKET, malformed] for malformed in dicts(TICKET).invalid])
             elif argument.allowed is not None:
                 yield name, values_for(argument.allowed)
 
@@ -124,7 +126,7 @@ PARAMETERS = {
 
 def check_arguments_are_kept(worker, con, function, arguments):
     """Call a function by keyword, and assert that it does not modify its arguments."""
-    original = copy.deepcopy({name: value for name, value in arguments.items() if isinstance(value, dict)})
+    original = copy.deepcopy({name: value for name, value in arguments.items() if isinstance(value, dict | list)})
     try:
         if function == "retry_delay":
             return worker.retry_delay(**arguments)
@@ -197,7 +199,7 @@ def is_rejected(worker, con, parameter, value):
     arguments = operation.arguments if operation else []
     modes = [{each.name: word} for each in arguments if isinstance(each.allowed, tuple) for word in each.allowed]
     for mode in modes or [{}]:
-        JOURNAL.start_over()  # the earlier calls were rejected
+        CALL_LOG.start_over()  # the earlier calls were rejected
         with suppress(ValueError):
             check_arguments_are_kept(worker, con, *arguments_with(parameter, value, **mode))
             return False
@@ -223,7 +225,7 @@ def test_the_errors_are_exceptions(worker):
         assert issubclass(error, Exception)
 
 
-@SETTINGS
+@examples(200)
 @given(
     attempt=st.integers(1, 16),
     bounds=st.lists(st.integers(1, 60_000), min_size=2, max_size=2).map(sorted),
@@ -233,7 +235,7 @@ def test_the_errors_are_exceptions(worker):
 @example(attempt=16, bounds=[1, 60_000], jitter=1)
 @example(attempt=16, bounds=[60_000, 60_000], jitter=1)
 def test_retry_delay_matches_the_model(worker, attempt, bounds, jitter):
-    JOURNAL.start_over()
+    CALL_LOG.start_over()
     base_ms, cap_ms = bounds
     expected = model.retry_delay(attempt, base_ms, cap_ms, jitter)
     assert_same(worker.retry_delay(attempt, base_ms, cap_ms, jitter), expected, "retry_delay()")

@@ -7,35 +7,30 @@ from functools import partial
 
 import pytest
 
-from model import worker as model
 from model.arguments import History
 from model.calls import Call, predict
 from model.operations import OPERATIONS, QUEUE
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import Program, typical_call, write_rows
+from stateful_tests.scenarios import BUSY_QUEUE, Program, typical_call, write_rows
 from stateful_tests.support import Bare, Cancelled, assert_same
 
-JOB = model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
-LEASED = JOB._replace(seq=2, id="b", status="leased", owner="v", lease_until=100)
-DEAD = JOB._replace(seq=3, id="c", status="dead", reason="permanent")
-LATE = JOB._replace(seq=4, id="d", deadline=1)
-DONE = JOB._replace(seq=5, id="e", status="done")
-STATE = model.State((JOB, LEASED, DEAD, LATE, DONE))
-HISTORY = History(STATE, now_ms=10)
+HISTORY = History(BUSY_QUEUE, now_ms=10)
 CALLS = {operation.name: typical_call(operation, HISTORY) for operation in QUEUE if operation.is_transaction}
 WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
 
 
 @pytest.fixture
 def database(programs):
-    with programs["worker"].database(STATE) as database:
+    with programs["worker"].database(BUSY_QUEUE) as database:
         yield database
 
 
 @pytest.mark.parametrize("operation", ["enqueue", *WITH_HOOKS])
 def test_the_typical_call_changes_the_state(operation):
-    after, _ = predict(STATE, CALLS[operation])
-    assert after != STATE, f"{CALLS[operation]} changes nothing, so the tests here would miss its faults; extend STATE"
+    after, _ = predict(BUSY_QUEUE, CALLS[operation])
+    assert after != BUSY_QUEUE, (
+        f"{CALLS[operation]} changes nothing, so the tests here would miss its faults; extend BUSY_QUEUE"
+    )
 
 
 @pytest.mark.should
@@ -49,12 +44,12 @@ def test_any_callable_can_be_a_hook(database, operation):
 @pytest.mark.parametrize("operation", WITH_HOOKS)
 def test_a_hook_may_use_another_queue(programs, operation):
     def fault(other_call, _hook):
-        with programs["worker"].database(STATE) as other:
+        with programs["worker"].database(BUSY_QUEUE) as other:
             other.check_call(other_call)
 
-    after, expected = predict(STATE, CALLS[operation])
+    after, expected = predict(BUSY_QUEUE, CALLS[operation])
     for arguments in OPERATIONS[operation].variations(HISTORY, CALLS[operation].arguments):
-        with programs["worker"].database(STATE) as database:
+        with programs["worker"].database(BUSY_QUEUE) as database:
             result = database.call(CALLS[operation], partial(fault, Call(operation, *arguments)))
             assert_same(result, expected, f"{operation}()")
             database.check_rows(after)
@@ -64,11 +59,11 @@ def test_a_hook_may_use_another_queue(programs, operation):
 def test_the_result_stands_if_another_process_changes_the_job_right_after_the_commit(database, operation):
     def fault(hook):
         if hook == "after-commit":
-            write_rows(database.path, STATE)
+            write_rows(database.path, BUSY_QUEUE)
 
-    _, expected = predict(STATE, CALLS[operation])
+    _, expected = predict(BUSY_QUEUE, CALLS[operation])
     assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
-    database.check_rows(STATE)
+    database.check_rows(BUSY_QUEUE)
 
 
 @pytest.mark.should
@@ -80,18 +75,21 @@ def test_an_error_propagates_even_if_the_transaction_has_already_ended(database,
 
     with pytest.raises(OSError, match="the original error"):
         database.call(CALLS[operation], fault)
-    database.check_rows(STATE)
+    database.check_rows(BUSY_QUEUE)
 
 
 @pytest.mark.parametrize("error", [sqlite3.OperationalError, pytest.param(Cancelled, marks=pytest.mark.should)])
 @pytest.mark.parametrize("operation", CALLS)
 def test_a_call_is_atomic_and_ends_its_transaction_whichever_statement_fails(programs, operation, error):
     target = programs["worker"].target
-    after, expected = predict(STATE, CALLS[operation])
+    after, expected = predict(BUSY_QUEUE, CALLS[operation])
     for position in itertools.count():
-        with failing_statement(target, error) as (worker, trap), Program(target, worker).database(STATE) as database:
+        with (
+            failing_statement(target, error) as (worker, trap),
+            Program(target, worker).database(BUSY_QUEUE) as database,
+        ):
             trap.position = position
-            allowed = (STATE, after)
+            allowed = (BUSY_QUEUE, after)
             with suppress(error):
                 assert_same(database.call(CALLS[operation]), expected, f"{operation}()")
                 allowed = (after,)

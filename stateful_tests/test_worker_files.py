@@ -12,8 +12,8 @@ from chaos.targets import Worker, select
 from model import worker as model
 from model.calls import Call
 from model.tables import row_types
+from stateful_tests.call_log import CALL_LOG
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.journal import JOURNAL
 from stateful_tests.scenarios import Database, write_rows
 from stateful_tests.support import Cancelled, Returning, count_descriptors
 
@@ -37,7 +37,9 @@ def settings_of(con):
 def create_as_another_program(path, journal_mode="DELETE"):
     with closing(sqlite3.connect(path)) as con:
         con.executescript(f"PRAGMA journal_mode = {journal_mode}; {SCHEMA}")
-    JOURNAL.comment("the file exists, with the schema of the exercise; open_queue must add anything else that it needs")
+    CALL_LOG.comment(
+        "the file exists, with the schema of the exercise; open_queue must add anything else that it needs"
+    )
 
 
 # open_queue
@@ -136,7 +138,7 @@ def test_another_process_may_create_the_tables_just_before_the_write_lock_is_tak
         return con
 
     monkeypatch.setattr(sqlite3, "connect", connect_and_trace)
-    JOURNAL.attach(programs["worker"].target.load()).open_queue(str(path)).close()
+    CALL_LOG.attach(programs["worker"].target.load()).open_queue(str(path)).close()
     monkeypatch.undo()
     assert Worker.read_committed(path) == model.State()
 

@@ -6,12 +6,12 @@ from functools import partial
 from unittest.mock import ANY, Mock
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from model import worker as model
 from model.arguments import TIMES
-from stateful_tests.support import SETTINGS, Bare, Returning, assert_same
+from stateful_tests.support import Bare, Returning, assert_same, examples
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
 TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))
@@ -44,7 +44,7 @@ def responding(worker, response):
     return Mock(side_effect=subclass("the message"))
 
 
-@settings(SETTINGS, max_examples=100)
+@examples(40)
 @given(
     attempts=st.integers(0, 15),
     response=st.sampled_from([True, "Retryable", "Permanent"]),

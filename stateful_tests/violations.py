@@ -5,7 +5,7 @@ from types import ModuleType
 
 from chaos.targets import Target
 from model.arguments import History
-from model.calls import Call, Transition
+from model.calls import REOPEN, Call, Transition
 from model.guarantees import Breach, find_breach
 from stateful_tests.comparison import Mismatch, compare, source_of
 from stateful_tests.transcript import Step, call_lines, different_rows
@@ -24,7 +24,7 @@ def check_calls(target: type[Target], module: ModuleType, calls: Sequence[Call])
     """Raise ``Violation`` if these calls break a guarantee in the model, and ``Mismatch`` if the program differs."""
     history = History(target.model.State())
     path = []
-    for call in calls:
+    for call in (each for each in calls if each is not REOPEN):
         path.append(Transition(history, call))
         if breach := find_breach(path[-1]):
             raise violation(target, module, path, breach)

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from chaos import process
-from chaos.patience import TICK_S, Patience
+from chaos.hang_timer import TICK_S, HangTimer
 
 SIGNAL = signal.SIGUSR2  # pytest-timeout uses SIGALRM
 
@@ -22,7 +22,7 @@ class Hang(BaseException):
 class _RunningCall:
     function: str
     con: object
-    patience: Patience
+    timer: HangTimer
 
 
 class Watchdog:
@@ -51,7 +51,7 @@ class Watchdog:
     def watching(self, function: str, con: object) -> Iterator[None]:
         """Limit the time of a call. ``con`` is its first argument, which is usually a connection."""
         outer = self._call  # a callback may make further calls
-        self._call = _RunningCall(function, con, Patience(process.TIMEOUT_S))
+        self._call = _RunningCall(function, con, HangTimer(process.TIMEOUT_S))
         try:
             yield
         finally:
@@ -61,7 +61,7 @@ class Watchdog:
 
     def _watch(self, stop: threading.Event) -> None:
         while not stop.wait(TICK_S):
-            if (call := self._call) and call.patience.has_run_out(os.getpid()):
+            if (call := self._call) and call.timer.has_run_out(os.getpid()):
                 self._interrupt(call)
 
     def _interrupt(self, call: _RunningCall) -> None:

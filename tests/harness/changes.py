@@ -49,6 +49,59 @@ def backlog(state, now_ms):
     add_operation("backlog", "arg.NOW", code, model)
 
 
+def add_batches() -> None:
+    """A worker takes two jobs at once, and finishes a list of them."""
+    code = """
+def finish_all(con, tickets, now_ms, fault=None):
+    batch = [{**_ticket(ticket), "now_ms": _exact_int("now_ms", now_ms)} for ticket in tickets]
+    done = {"status": "done", "reason": None, "available_at": _exact_int("now_ms", now_ms)}
+
+    def settle_all():
+        count = sum(con.execute(_SETTLE, done | held).rowcount for held in batch if _row(con, _HELD, held))
+        if count:
+            _reach(fault, "after-finish_all")
+        return count
+
+    return _write(con, settle_all, fault)
+"""
+    model = """
+def finish_all(state, tickets, now_ms):
+    count = 0
+    for ticket in tickets:
+        state, status = finish(state, ticket, "ok", now_ms, 0)
+        count += bool(status)
+    return state, count
+"""
+    add_operation("finish_all", "arg.TICKET_LIST, arg.NOW", code, model)
+    code = """
+def claim_two(con, owner, now_ms, lease_ms, fault=None):
+    now = {"now_ms": _exact_int("now_ms", now_ms)}
+    owner = _identifier("owner", owner)
+    lease_ms = _exact_int("lease_ms", lease_ms)
+
+    def lease_two():
+        con.execute(_QUARANTINE, now)
+        tickets = []
+        while len(tickets) < 2 and (row := _row(con, _FIRST_DUE, now)):
+            seq, job_id, qty, token, attempts, deadline = row
+            ticket = {"id": job_id.decode(), "qty": qty, "owner": owner, "token": token + 1, "attempt": attempts + 1}
+            tickets.append(ticket | {"lease_until": min(now_ms + lease_ms, deadline)})
+            con.execute(_LEASE, {**tickets[-1], "seq": seq})
+        if tickets:
+            _reach(fault, "after-claim_two")
+        return tickets
+
+    return _write(con, lease_two, fault)
+"""
+    model = """
+def claim_two(state, owner, now_ms, lease_ms):
+    state, first = claim(state, owner, now_ms, lease_ms)
+    state, second = claim(state, owner, now_ms, lease_ms)
+    return state, [ticket for ticket in (first, second) if ticket]
+"""
+    add_operation("claim_two", "arg.OWNER, arg.NOW, arg.LEASE", code, model)
+
+
 def add_cancel() -> None:
     """An operator gives a job up, even while a worker holds it."""
     code = """

@@ -65,6 +65,18 @@ def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_the_engine():
     assert sorted(re.findall(r"^  (\w+) +passed", output, re.MULTILINE)) == ["interleave", "kill", "syscalls"]
 
 
+def test_operations_that_take_and_return_lists_of_tickets_are_checked():
+    changes.add_batches()
+    assert whole_gate().returncode == 0
+    edit(
+        "worker.py", "for held in batch if _row(con, _HELD, held))", "for held in batch if _row(con, _HELD, batch[0]))"
+    )
+    red = whole_gate()
+    assert "error: finish_all() is " in red.stdout
+    paste(red.stdout, "keep as a regression test")
+    assert some_tests("stateful_tests/regressions").returncode == 1
+
+
 @pytest.mark.parametrize("seed", ["1", "3"], ids=["among the random calls", "missed by the random calls"])
 def test_the_engine_finds_that_a_power_loss_undoes_a_new_operation(seed):
     changes.add_release()

@@ -1,5 +1,6 @@
 """Each guarantee has a wrong model that breaks it, and the model check finds that in the fewest calls."""
 
+import inspect
 import re
 from dataclasses import replace
 from random import Random
@@ -20,6 +21,7 @@ from stateful_tests.test_worker import LeaseQueueMachine
 from stateful_tests.violations import Violation, check_calls
 
 FREE = {"owner": None, "lease_until": None}
+HOOKS = {"after-commit": True}
 
 
 def updating(arguments, condition, change):
@@ -40,8 +42,8 @@ def released(job, **columns):
     return job._replace(status="pending", **FREE, **columns)
 
 
-def given_up(job):
-    return job._replace(status="dead", reason="canceled", **FREE)
+def given_up(job, reason="canceled"):
+    return job._replace(status="dead", reason=reason, **FREE)
 
 
 def by_holder(change):
@@ -82,6 +84,76 @@ def with_the_current_ticket(_before, after, result):
 
 def with_no_attempt(_before, after, result):
     return after._replace(jobs=tuple(job._replace(attempts=0) for job in after.jobs)), result
+
+
+def sweeper(change, count=len):
+    """Return an operation that changes each job whose lease has expired, and returns a number."""
+
+    def added(state, now_ms):
+        expired = [job for job in state.jobs if job.lease_until and job.lease_until <= now_ms]
+        jobs = tuple(change(job) if job in expired else job for job in state.jobs)
+        return state._replace(jobs=jobs), count(expired)
+
+    return Operation(added, [arg.NOW], hooks=HOOKS)
+
+
+def batch(answer=lambda results: results, forge=lambda _state, ticket: ticket):
+    """Return an operation that finishes a list of tickets."""
+
+    def added(state, tickets, now_ms):
+        results = []
+        for ticket in tickets:
+            state, status = worker.finish(state, forge(state, ticket), "ok", now_ms, 0)
+            results.append(status)
+        return state, answer(results)
+
+    return Operation(added, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS)
+
+
+def all_or_nothing(state, tickets, now_ms):
+    after, results = batch().model(state, tickets, now_ms)
+    return (after, True) if results and all(results) else (state, False)
+
+
+def the_current_one(state, ticket):
+    return next((worker.ticket_of(job) for job in state.jobs if job.id == ticket.id and job.owner), ticket)
+
+
+def claim_of_two(answer=lambda tickets: tickets):
+    def added(state, owner, now_ms, lease_ms):
+        state, first = worker.claim(state, owner, now_ms, lease_ms)
+        state, second = worker.claim(state, owner, now_ms, lease_ms)
+        return state, answer([ticket for ticket in (first, second) if ticket])
+
+    return Operation(added, [arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
+
+
+def claim_by_id(prepare=lambda job: job):
+    def added(state, job_id, owner, now_ms, lease_ms):
+        for job in state.jobs:
+            after, ticket = worker.claim(state._replace(jobs=(prepare(job),)), owner, now_ms, lease_ms)
+            if ticket and job.id == job_id:
+                return worker._update(state, after.jobs[0]), ticket
+        return state, None
+
+    return Operation(added, [arg.JOB_ID, arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
+
+
+def heartbeat(is_needed, answer):
+    """Return an operation that makes a lease last for a duration from now."""
+
+    def added(state, ticket, now_ms, lease_ms):
+        for job in state.jobs:
+            extended = job._replace(lease_until=min(now_ms + lease_ms, job.deadline))
+            if holds(job, ticket, now_ms) and now_ms < job.deadline and is_needed(job, extended):
+                return worker._update(state, extended), answer(extended)
+        return state, None
+
+    return Operation(added, [arg.TICKET, arg.NOW, arg.LEASE], hooks=HOOKS)
+
+
+def enqueue_later(state, job_id, qty, now_ms, ttl_ms, delay_ms):
+    return worker.enqueue(state, job_id, qty, now_ms + delay_ms, ttl_ms, 2)
 
 
 def forget_audits(state):
@@ -125,7 +197,7 @@ WRONG_QUEUES = {
     "leased to nobody": (by_holder(lambda job: job._replace(**FREE)), "columns", 3),
     "dead for no reason": (by_operator("pending", lambda job: job._replace(status="dead")), "columns", 2),
     "an endless heartbeat": (by_holder(lambda job: job._replace(lease_until=job.lease_until + 2)), "deadline", 3),
-    "a release costs an attempt": (by_holder(lambda job: released(job, attempts=job.attempts + 1)), "budget", 4),
+    "a release costs an attempt": (by_holder(lambda job: released(job, attempts=job.attempts + 1)), "budget", 3),
     "a release resets the attempts": (by_holder(lambda job: released(job, attempts=0)), "budget", 4),
     "a claim is free": (altered("claim", with_no_attempt), "budget", 2),
     "a job is skipped": (by_operator("pending", lambda job: job._replace(status="done")), "only the holder", 2),
@@ -139,6 +211,23 @@ WRONG_QUEUES = {
         "can still end",
         1,
     ),
+    "a sweeper gives up at once": (sweeper(lambda job: given_up(job, "exhausted")), "dies only", 3),
+    "a sweeper takes a crash for a permanent error": (sweeper(lambda job: given_up(job, "permanent")), "dies only", 3),
+    "a sweeper renews the deadline": (sweeper(lambda job: released(job, deadline=9)), "its deadline, its budget", 3),
+    "a sweeper counts the attempt again": (sweeper(lambda job: released(job, attempts=2)), "one attempt", 3),
+    "a sweeper reports nothing": (sweeper(released, count=lambda _jobs: 0), "refused changes nothing", 3),
+    "a sweeper reports one job of two": (sweeper(released, count=lambda jobs: len(jobs[:1])), "true of the rows", 5),
+    "a heartbeat moves the deadline": (by_holder(lambda job: job._replace(deadline=9)), "its deadline, its budget", 3),
+    "a heartbeat serves only the first lease": (
+        heartbeat(lambda old, new: old.token == 1 and new.lease_until > old.lease_until, worker.ticket_of),
+        "is not refused",
+        4,
+    ),
+    "a claim by id ignores the backoff": (claim_by_id(lambda job: job._replace(available_at=0)), "before its time", 4),
+    "a claim of two returns one ticket": (claim_of_two(lambda tickets: tickets[:1]), "true of the rows", 3),
+    "a batch counts its stale tickets": (batch(answer=len), "true of the rows", 3),
+    "a batch reports each job as done": (batch(lambda results: ["done"] * len(results)), "true of the rows", 3),
+    "a batch looks only at the ids": (batch(forge=the_current_one), "newest ticket", 4),
 }
 WRONG_RECEIVERS = {
     "a stale checkpoint": (
@@ -162,9 +251,73 @@ RIGHT_QUEUES = {
     "a heartbeat": by_holder(lambda job: job._replace(lease_until=job.deadline)),
     "a heartbeat with a new token": by_holder(lambda job: job._replace(token=job.token + 1)),
     "a cancel": by_operator("leased", given_up),
+    "a cancel that uses up a token": by_operator("leased", lambda job: given_up(job)._replace(token=job.token + 1)),
     "a later deadline": by_operator("leased", lambda job: job._replace(deadline=job.deadline + 1)),
     "a sweeper": updating([arg.NOW], lambda job, now_ms: job.lease_until and job.lease_until <= now_ms, released),
+    "a sweeper with a backoff": sweeper(lambda job: released(job, available_at=job.lease_until + 1)),
+    "a sweeper that gives up after the last attempt": sweeper(
+        lambda job: released(job) if job.attempts < job.max_attempts else given_up(job, "exhausted")
+    ),
+    "a job is due at once": by_operator("pending", lambda job: job._replace(available_at=0)),
+    "a heartbeat that only extends": heartbeat(lambda old, new: new.lease_until > old.lease_until, worker.ticket_of),
+    "a heartbeat that may shorten": heartbeat(lambda old, new: new != old, lambda _job: True),
+    "a heartbeat that always writes": heartbeat(lambda _old, _new: True, lambda job: job.lease_until),
+    "a claim by id": claim_by_id(),
+    "a claim of two": claim_of_two(),
+    "a batch with a result for each ticket": batch(),
+    "a batch with a count": batch(lambda results: results.count("done")),
+    "a batch that is refused as a whole": Operation(all_or_nothing, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS),
+    "a delayed job": Operation(enqueue_later, [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.DELAY]),
 }
+
+# Mistakes in the text of model/worker.py, each with words of the guarantee that it breaks.
+MISTAKES = [
+    ("state._replace(jobs=(*state.jobs, job)), True", "state, True", "true of the rows"),
+    ("state._replace(jobs=(*state.jobs, job)), True", "state._replace(jobs=(*state.jobs, job)), False", "refused"),
+    ("if job.id == job_id:", "if job.id == job_id and job.status in UNFINISHED:", "has one row"),
+    ("False if job.qty == qty else Error.CONFLICT", "job.qty == qty or Error.CONFLICT", "true of the rows"),
+    ("False if job.qty == qty else Error.CONFLICT", "False", "true of the rows"),
+    ("False if job.qty == qty else Error.CONFLICT", "Error.CONFLICT", "true of the rows"),
+    ("return state, (False if", "return _update(state, job._replace(deadline=9)), (False if", "its deadline, its"),
+    ("        qty=qty,", "        qty=1,", "true of the rows"),
+    ("max_attempts=max_attempts,", "max_attempts=3,", "stores the values"),
+    ("        available_at=now_ms,\n", "        available_at=now_ms + 1,\n", "stores the values"),
+    ("        deadline=now_ms + ttl_ms,", "        deadline=now_ms + ttl_ms - 1,", "stores the values"),
+    ("        attempts=0,\n", "        attempts=1,\n", "one attempt"),
+    (" and job.available_at <= now_ms", "", "before its time"),
+    ("job.available_at <= now_ms", "job.available_at < now_ms", "is due is handed out"),
+    ("job.available_at <= now_ms", "job.attempts == 0", "is due is handed out"),
+    ("if is_due or _lease_has_expired(job, now_ms):", "if is_due:", "is due is handed out"),
+    ("if is_due or _lease", "if is_due and now_ms + lease_ms <= job.deadline or _lease", "is due is handed out"),
+    ("state.jobs:\n        is_due", "state.jobs[:1]:\n        is_due", "is due is handed out"),
+    ("state.jobs:\n        is_due", "state.jobs[::-1]:\n        is_due", "the oldest first"),
+    ("min(now_ms + lease_ms, job.deadline)", "job.deadline", "stores the values"),
+    ("job.token + 1, job.attempts + 1", "job.token + 1, job.attempts + 2", "one attempt"),
+    ("leased), ticket", "leased), ticket._replace(lease_until=now_ms + lease_ms)", "true of the rows"),
+    ("job.attempts >= job.max_attempts):", "job.attempts >= job.max_attempts - 1):", "dies only"),
+    ("is_late = job.deadline <= now_ms", "is_late = job.deadline <= now_ms + 1", "dies only"),
+    ("is_late = job.deadline <= now_ms", "is_late = job.deadline < now_ms", "can still end"),
+    ('"deadline" if is_late else "exhausted"', '"deadline"', "dies only"),
+    ("if retry_at >= job.deadline:", "if retry_at + 1 >= job.deadline:", "dies only"),
+    ("if retry_at >= job.deadline:", "if retry_at > job.deadline:", "stores the values"),
+    ("    if job.attempts >= job.max_attempts:", "    if job.attempts > job.max_attempts:", "stores the values"),
+    ('return "dead", "exhausted"', 'return "dead", "permanent"', "dies only"),
+    ('return "dead", "permanent"', 'return "pending", "retry"', "stores the values"),
+    ('return "pending", "retry"', 'return "done", None', "stores the values"),
+    ("available_at = now_ms + delay_ms if", "available_at = now_ms if", "stores the values"),
+    ("settled), status", 'settled), "pending"', "true of the rows"),
+    ("    return state, False\n", '    return state, "done"\n', "true of the rows"),
+    ("ticket == ticket_of(job) and", "ticket == ticket_of(job) and ticket.token == 1 and", "is not refused"),
+    ("ticket == ticket_of(job) and", "ticket == ticket_of(job) and job.seq == 1 and", "is not refused"),
+    ("now_ms < min(ticket.lease_until,", "now_ms < min(ticket.lease_until - 1,", "is not refused"),
+    ("status=status, available_at", "status=status, max_attempts=3, available_at", "its deadline, its budget"),
+    ('status="pending", attempts=0, avail', 'status="pending", avail', "one attempt"),
+    ('status="pending", attempts=0, avail', 'status="pending", attempts=0, max_attempts=3, avail', "its budget"),
+    ("now_ms, deadline=now_ms + ttl_ms, reason", "now_ms, reason", "stores the values"),
+    ("job.token, now_ms, note)", "job.token, 0, note)", "stores the values"),
+    ('job.status == "dead":', 'job.status == "dead" and not state.redrives:', "can be redriven"),
+    ("return state, Error.VALUE_ERROR\n\n\ndef run_once", "return state, True\n\n\ndef run_once", "true of the rows"),
+]
 
 
 def counterexample(scope, operation, monkeypatch):
@@ -186,9 +339,32 @@ def test_a_wrong_model_breaks_a_guarantee(monkeypatch, name):
     assert words in find_breach(step).guarantee
 
 
+def model_with(old, new, monkeypatch):
+    """Return the operations of an edited ``model/worker.py``. They use the classes of the real one."""
+    source = inspect.getsource(worker).partition("# Operations")[2]
+    assert source.count(old) == 1
+    functions = dict(vars(worker))
+    exec(source.replace(old, new), functions)  # noqa: S102 - our own model
+    for operation in QUEUE:
+        monkeypatch.setitem(OPERATIONS, operation.name, replace(operation, model=functions[operation.name]))
+    return [OPERATIONS[operation.name] for operation in QUEUE]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new", "words"), MISTAKES, ids=[new or f"without {old}" for old, new, _ in MISTAKES])
+def test_a_mistake_in_the_model_breaks_a_guarantee(monkeypatch, old, new, words):
+    operations = model_with(old, new, monkeypatch)
+    scopes = (replace(scope, operations=operations) for scope in (checker.several_jobs(), checker.one_job()))
+    calls = next(filter(None, (checker.check(scope).counterexample for scope in scopes)))
+    with pytest.raises(Violation, match=f"breaks the guarantee that .*{words}"):
+        check_calls(Worker, Worker.shipped().load(), calls)
+
+
 @pytest.mark.parametrize("sentence", QUEUE_GUARANTEES | RECEIVER_GUARANTEES)
 def test_each_guarantee_has_a_wrong_model(sentence):
-    assert any(words in sentence for _, words, _ in WRONG_MODELS.values())
+    assert any(words in sentence for _, words, _ in WRONG_MODELS.values()) or any(
+        words in sentence for *_, words in MISTAKES
+    )
 
 
 @pytest.mark.slow
@@ -201,14 +377,14 @@ def test_a_correct_operation_breaks_no_guarantee(monkeypatch, name):
 def test_correct_operations_break_no_guarantee_in_long_random_sequences(monkeypatch):
     """These have forged tickets, an operator's SQL, and a clock that goes back. No seed may give a false alarm."""
     random = Random(0)
-    for added in RIGHT_QUEUES.values():
+    for name, added in RIGHT_QUEUES.items():
         monkeypatch.setitem(OPERATIONS, added.name, added)
         for _ in range(200):
             history = arg.History(worker.State())
             for _ in range(30):
                 operation = random.choice([each for each in (*QUEUE, added) if each.is_worth_trying(history)])
                 step = Transition(history, Call.pick(operation, history, random.choice))
-                assert find_breach(step) is None
+                assert find_breach(step) is None, name
                 history = step.next_history()
 
 

@@ -15,6 +15,7 @@ BEFORE, _ = worker.enqueue(worker.State(), "a", 5, 0, 9, 2)
     [
         pytest.param(worker.State(), True, True, id="a change"),
         pytest.param(worker.State(), None, False, id="a claim that only quarantines"),
+        pytest.param(worker.State(), [], False, id="a claim of several jobs that only quarantines"),
         pytest.param(BEFORE, b"ACK 0\n", False, id="a duplicate"),
         pytest.param(BEFORE._replace(), True, True, id="a heartbeat that writes the same values"),
         pytest.param(BEFORE._replace(), 0, False, id="a purge that finds nothing"),

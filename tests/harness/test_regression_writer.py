@@ -13,7 +13,7 @@ from model import worker as model
 from model.arguments import History
 from model.calls import REOPEN, Call, Transition
 from stateful_tests.comparison import Comparison, Mismatch, compare
-from stateful_tests.machine import run_openings
+from stateful_tests.machine import run_prefixes
 from stateful_tests.regression_writer import write_regression_test
 from stateful_tests.transcript import Transcript
 from tests.mutation.corpus import find_implementation
@@ -48,7 +48,7 @@ def check_with_ruff(*files):
 def test_only_the_calls_that_matter_are_shown(tmp_path):
     mutant = load_mutant(Worker, "a lease is over one ms late", tmp_path)
     with pytest.raises(Mismatch) as raised:
-        run_openings(Worker, mutant)
+        run_prefixes(Worker, mutant)
     ticket = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
     assert str(raised.value).splitlines() == [
         "finish() is 'pending', expected False",

@@ -10,8 +10,8 @@ from hypothesis import seed
 from model.arguments import History
 from model.calls import Transition
 from stateful_tests.comparison import Mismatch
-from stateful_tests.machine import run_machine, run_openings
-from stateful_tests.openings import openings
+from stateful_tests.machine import run_machine, run_prefixes
+from stateful_tests.prefixes import prefixes
 from stateful_tests.situations import all_situations, situations_of
 from stateful_tests.test_client import ReceiverMachine
 from stateful_tests.test_worker import LeaseQueueMachine
@@ -76,6 +76,23 @@ NEED_A_HISTORY = {
         "SELECT iif(status = 'done', :qty, qty) FROM jobs WHERE id = :id",
     ),
 }
+NEED_HYPOTHESIS = {
+    "the third redrive is not audited": (
+        "VALUES (:id, :token, :now_ms, :note)",
+        "SELECT :id, :token, :now_ms, :note WHERE (SELECT count(*) FROM redrives) < 2",
+    ),
+    "a finish also ends the other leases of its owner": (
+        'lease_until = NULL\nWHERE id = :id"""',
+        'lease_until = NULL\nWHERE (owner, lease_until) = (SELECT owner, lease_until FROM jobs WHERE id = :id)"""',
+    ),
+    "a claim quarantines at most two jobs": (
+        "WHERE {_OPEN} AND {_DIES} <= :now_ms",
+        "WHERE seq IN (SELECT seq FROM jobs WHERE {_OPEN} AND {_DIES} <= :now_ms LIMIT 2)",
+    ),
+    "a redriven job goes last": ("ORDER BY seq LIMIT", "ORDER BY token > attempts, seq LIMIT"),
+    "an audit has the token of another job": ("VALUES (:id, :token,", "VALUES (:id, (SELECT max(token) FROM jobs),"),
+}
+"""Bugs that need several jobs or a long history. No prefix shows them."""
 
 
 def seeded(exercise, number):
@@ -83,12 +100,12 @@ def seeded(exercise, number):
     return seed(number)(type("Seeded", (MACHINES[exercise],), {}))
 
 
-def run_only_the_openings(machine, module):
-    run_openings(machine.target, module)
+def run_only_the_prefixes(machine, module):
+    run_prefixes(machine.target, module)
 
 
 def run_both(machine, module):
-    run_openings(machine.target, module)
+    run_prefixes(machine.target, module)
     run_machine(machine, module)
 
 
@@ -127,7 +144,7 @@ def test_a_late_finish_is_found_in_three_calls(tmp_path):
 
 
 @pytest.mark.slow
-def test_hypothesis_finds_and_shrinks_a_bug_that_no_opening_shows(tmp_path):
+def test_hypothesis_finds_and_shrinks_a_bug_that_no_prefix_shows(tmp_path):
     source = changed_worker("reason = NULL\nWHERE seq", "reason = iif(:owner = 'w', 'retry', NULL)\nWHERE seq")
     mismatch = mismatch_with("worker", source, tmp_path)
     assert calls_in(str(mismatch).split("\n")) == [
@@ -175,7 +192,7 @@ def test_a_mutant_of_each_other_operation_is_found(tmp_path, exercise, mutant_na
 def test_every_comparison_that_is_off_by_one_is_found_whatever_the_seed(tmp_path, old, new):
     assert (
         "expected"
-        in mismatch_with("worker", changed_worker(old, new), tmp_path, run_only_the_openings).transcript.problem
+        in mismatch_with("worker", changed_worker(old, new), tmp_path, run_only_the_prefixes).transcript.problem
     )
 
 
@@ -183,17 +200,27 @@ def test_every_comparison_that_is_off_by_one_is_found_whatever_the_seed(tmp_path
 @pytest.mark.parametrize("name", NEED_A_HISTORY)
 def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_path, name):
     transcript = mismatch_with(
-        "worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path, run_only_the_openings
+        "worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path, run_only_the_prefixes
     ).transcript
     assert "expected" in transcript.problem
     assert 3 <= len(transcript.steps) <= 8
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", NEED_HYPOTHESIS)
+def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_path, name):
+    source = changed_worker(*NEED_HYPOTHESIS[name])
+    first, second = (mismatch_with("worker", source, tmp_path) for _ in range(2))
+    assert "@reproduce_failure(" in "".join(first.__notes__)
+    assert str(first) == str(second)
+    assert len(first.calls) <= 7
+
+
 @pytest.mark.parametrize("exercise", MACHINES)
-def test_every_situation_has_an_opening_that_ends_in_it(exercise):
+def test_every_situation_has_a_prefix_that_ends_in_it(exercise):
     target = MACHINES[exercise].target
     for situation in all_situations(target):
-        *earlier, last = openings(target)[situation]
+        *earlier, last = prefixes(target)[situation]
         history = History(target.model.State())
         for call in earlier:
             history = Transition(history, call).next_history()

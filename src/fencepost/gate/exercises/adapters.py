@@ -34,6 +34,8 @@ def _function_for(operation: Operation, exercise: str) -> str:
         if key:
             dict_items.setdefault(name, []).append(f"{key!r}: {parameter}")
             values[name] = "{" + ", ".join(dict_items[name]) + "}"
+        elif argument.is_ticket_list:
+            values[name] = f"[ticket._asdict() for ticket in {parameter}]"
         else:
             values[name] = f"{parameter}._asdict()" if argument.is_ticket else parameter
     if operation.hooks:

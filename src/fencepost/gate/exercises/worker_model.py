@@ -186,6 +186,8 @@ class Queue(ReferenceModel):
         elif arg.TICKET in operation.arguments:
             for job in state.jobs:
                 yield from _choices_with_tickets(job, self.owners, has_delay=arg.DELAY in operation.arguments)
+        elif lists := [each.name for each in operation.arguments if each.is_ticket_list]:
+            yield from _choices_with_ticket_lists(lists[0], state, self.owners)
         elif arg.DEAD_ID in operation.arguments:
             for job in state.jobs:
                 if job.status != "dead":  # a redrive is then refused, whatever its arguments, so one call is enough
@@ -281,6 +283,16 @@ def _choices_with_tickets(job: Job, owners: tuple[str, ...], *, has_delay: bool)
         choices.append({"ticket": (lease,), "outcome": ("retry",), "now_ms": (last_valid_ms,), "delay_ms": delays})
     choices.append({"ticket": tuple(_forgeries(lease, owners)), "outcome": ("ok",), "now_ms": (last_valid_ms,)})
     return choices
+
+
+def _choices_with_ticket_lists(name: str, state: State, owners: tuple[str, ...]) -> Iterator[Choices]:
+    """Yield the choices for each ticket alone, and all current tickets together. A call must be hashable."""
+    for job in state.jobs:
+        for choices in _choices_with_tickets(job, owners, has_delay=False):
+            yield choices | {name: tuple((ticket,) for ticket in choices["ticket"])}
+    current = tuple(filter(None, map(reference.ticket_of, state.jobs)))
+    if len(current) > 1:
+        yield {name: (current,)}
 
 
 def _forgeries(lease: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:

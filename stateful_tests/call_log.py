@@ -29,7 +29,7 @@ class _Line:
         return f"{self.source}  # {self.outcome}" if self.outcome else self.source
 
 
-class Journal:
+class CallLog:
     """The calls of the running test, and comments on what else the test has done."""
 
     def __init__(self) -> None:
@@ -107,4 +107,4 @@ def shown(value: object) -> str:
     return text if len(text) <= MAX_VALUE_WIDTH else f"{text[:MAX_VALUE_WIDTH]}..."
 
 
-JOURNAL = Journal()
+CALL_LOG = CallLog()

@@ -1,4 +1,4 @@
-"""Searches a model for a short sequence of calls that leads to each named situation. Such a sequence is an *opening*.
+"""Searches a model for a short sequence of calls that leads to each named situation. Such a sequence is a *prefix*.
 
 Random calls rarely get deep: it takes six particular calls until an old ticket differs from a new one only in its
 token. The search has no seed, so every run reaches the same situations.
@@ -24,7 +24,7 @@ from stateful_tests.situations import all_situations, situations_of
 MAX_CALLS = 8  # the deepest situations take about six
 MAX_ROWS = 2  # in each table; no situation needs a third job
 
-Opening = tuple[Call, ...]
+Prefix = tuple[Call, ...]
 
 
 @dataclass(frozen=True)
@@ -35,21 +35,21 @@ class _Node:
 
 
 @cache
-def openings(target: type[Target]) -> dict[str, Opening]:
-    """Return an opening for each situation that the search reaches, the plainest first."""
+def prefixes(target: type[Target]) -> dict[str, Prefix]:
+    """Return a prefix for each situation that the search reaches, the plainest first."""
     found = _search(target, is_thorough=False)
     if not found.keys() >= set(all_situations(target)):
         found = _search(target, is_thorough=True) | found
     return dict(sorted(found.items(), key=lambda item: _complexity(item[1])))
 
 
-def _complexity(opening: Opening) -> tuple[bool, int]:
+def _complexity(prefix: Prefix) -> tuple[bool, int]:
     """A bug of ``finish`` is easier to see in a claim and a finish than in one call of ``run_once``."""
-    return not all(OPERATIONS[call.operation].is_transaction for call in opening), len(opening)
+    return not all(OPERATIONS[call.operation].is_transaction for call in prefix), len(prefix)
 
 
-def _search(target: type[Target], *, is_thorough: bool) -> dict[str, Opening]:
-    found: dict[str, Opening] = {}
+def _search(target: type[Target], *, is_thorough: bool) -> dict[str, Prefix]:
+    found: dict[str, Prefix] = {}
     first_arrivals: set[Transition] = set()
 
     def next_nodes(step: Transition) -> Iterator[_Node]:

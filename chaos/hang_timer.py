@@ -9,7 +9,7 @@ WAITING_FOR_THE_MACHINE = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP) if p
 """On macOS, a process is "running" even while it sleeps."""
 
 
-class Patience:
+class HangTimer:
     """The time that is left for a call. Computing and sleeping use it up, and waiting for a CPU or a disk does not.
 
     The time is counted in ticks of the observer, so it also stands still while the whole machine is suspended.

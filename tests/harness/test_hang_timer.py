@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from chaos import patience
+from chaos import hang_timer
 
 pytestmark = [pytest.mark.unit, pytest.mark.skipif(not psutil.LINUX, reason="only Linux tells sleeping from waiting")]
 
@@ -23,10 +23,10 @@ pytestmark = [pytest.mark.unit, pytest.mark.skipif(not psutil.LINUX, reason="onl
 )
 def test_the_ticks_until_a_call_counts_as_hung(monkeypatch, status, cpu_s_per_tick, wall_s_per_tick, ticks):
     now = SimpleNamespace(wall=0, user=0, system=0)
-    monkeypatch.setattr(patience, "TICK_S", 1)
-    monkeypatch.setattr(patience, "time", SimpleNamespace(monotonic=lambda: now.wall))
+    monkeypatch.setattr(hang_timer, "TICK_S", 1)
+    monkeypatch.setattr(hang_timer, "time", SimpleNamespace(monotonic=lambda: now.wall))
     monkeypatch.setattr(psutil, "Process", lambda _pid: SimpleNamespace(cpu_times=lambda: now, status=lambda: status))
-    left = patience.Patience(10)
+    left = hang_timer.HangTimer(10)
 
     def tick():
         now.wall += wall_s_per_tick

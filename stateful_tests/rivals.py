@@ -1,0 +1,97 @@
+"""Races one real call against a rival. The rival is the model itself, and writes its rows with plain SQL.
+
+The rival makes all of its calls just before one statement of the real call, unless the file is locked then. Afterwards,
+the results and the rows must be those of some order: the real call comes before the rival's, after or between them.
+"""
+
+import sqlite3
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from model.calls import Call, predict
+from model.tables import State
+from stateful_tests.call_log import CALL_LOG
+from stateful_tests.scenarios import Program, write_rows
+from stateful_tests.transcript import different_rows
+
+
+class Outcome(NamedTuple):
+    result: object
+    rival_results: list[object]
+    rows: State
+
+
+@dataclass(frozen=True)
+class Race:
+    state: State
+    call: Call
+    rival: tuple[Call, ...]
+    earlier: tuple[Call, ...] = ()
+    """The calls that the same connection makes first. A program might remember something from them."""
+
+    def check(self, program: Program) -> None:
+        """Try each statement before which the rival can write, and raise ``AssertionError`` at a wrong outcome."""
+        allowed = [self._in_order(position) for position in range(len(self.rival) + 1)]
+        start = 0
+        while run := self._run(program, start):
+            statement, outcome = run
+            if outcome not in allowed:
+                raise AssertionError(self._report(outcome, call_first=allowed[0], rival_first=allowed[-1]))
+            start = statement + 1
+
+    def _in_order(self, position: int) -> Outcome:
+        """Return the outcome if the call comes after this many calls of the rival."""
+        start, _ = _predict_all(self.state, self.earlier)
+        rows, results = _predict_all(start, [*self.rival[:position], self.call, *self.rival[position:]])
+        return Outcome(results.pop(position), results, rows)
+
+    def _run(self, program: Program, start: int) -> tuple[int, Outcome] | None:
+        """Let the rival in at the first chance from this statement on. Return its number, and the outcome."""
+        statements: list[str] = []
+        entries: list[tuple[int, list[object]]] = []
+        with program.database(self.state) as database:
+
+            def before_statement(sql: str) -> None:
+                if len(statements) >= start and not entries:
+                    with suppress(sqlite3.OperationalError):  # the file is locked
+                        after, results = _predict_all(database.committed(), self.rival)
+                        write_rows(database.path, after)
+                        entries.append((len(statements), results))
+                        self._log_rival(sql, results)
+                statements.append(sql)
+
+            for call in self.earlier:
+                database.check_call(call)
+            database.con.set_trace_callback(before_statement)
+            result = database.call(self.call)
+            if not entries:
+                return None
+            ((statement, rival_results),) = entries
+            return statement, Outcome(result, rival_results, database.committed())
+
+    def _log_rival(self, sql: str, results: list[object]) -> None:
+        verb, *_ = sql.split()
+        for call, result in zip(self.rival, results, strict=True):
+            CALL_LOG.comment(f"because a rival has run {call} before the {verb}: {result!r}")
+
+    def _report(self, outcome: Outcome, *, call_first: Outcome, rival_first: Outcome) -> str:
+        def results(each: Outcome) -> str:
+            return f"{each.result!r} and {', '.join(map(repr, each.rival_results))}"
+
+        lines = [
+            f"{self.call.operation}() has a race condition: no order of the calls has this outcome",
+            f"if the call came first, the two would give {results(call_first)}",
+            f"if its rival came first, they would give {results(rival_first)}",
+            *different_rows({"with the rival first": rival_first.rows, "SQLite has": outcome.rows}),
+        ]
+        return "\n".join(lines)
+
+
+def _predict_all(state: State, calls: Sequence[Call]) -> tuple[State, list[object]]:
+    results = []
+    for call in calls:
+        state, result = predict(state, call)
+        results.append(result)
+    return state, results
