@@ -98,7 +98,7 @@ class StateSpace:
     ``InvariantViolated`` and ``TooManyStates``.
     """
 
-    def __init__(self, model: Model, max_expanded: int | None = None) -> None:
+    def __init__(self, model: Model, max_expanded: int | None = None, *, checks_invariants: bool = True) -> None:
         self.model = model
         self.states = [ReachedState(model.empty, ())]
         """All states that were found, nearest first. Of states with the same ``Model.key``, only the first is kept."""
@@ -111,7 +111,7 @@ class StateSpace:
         self._index_by_key = {model.key(model.empty): 0}
         self._last_prefixes: dict[int, tuple[Call, ...]] = {0: ()}
         """For each index in ``states``, the last shortest prefix found. ``states`` itself holds the first."""
-        self._invariants = model.invariants
+        self._invariants = model.invariants if checks_invariants else {}
         self._search(max_expanded)
 
     def scenarios(self, index: int) -> Iterator[Scenario]:

@@ -19,13 +19,14 @@ SHORT_STATES = 50  # the short scenarios start in this many states, so that they
 class Exploration:
     """Explores the model of a target on demand. The runner does so before it forks, once for all checks."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Target, *, checks_invariants: bool = True) -> None:
         self.target = target
+        self._checks_invariants = checks_invariants
 
     @cached_property
     def spaces(self) -> Sequence[StateSpace]:
         """The complete state space of each world of the model."""
-        return [StateSpace(world) for world in self.target.model.worlds]
+        return [StateSpace(world, checks_invariants=self._checks_invariants) for world in self.target.model.worlds]
 
     @cached_property
     def scenarios(self) -> Sequence[Scenario]:

@@ -57,7 +57,9 @@ class CallSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._settings = settings
-        self._explorations: dict[Variants, Exploration] = {(): Exploration(target)}
+        # The model of an exercise is Fencepost's own, and the harness checks its invariants.
+        exploration = Exploration(target, checks_invariants=target.traits.may_have_mistakes)
+        self._explorations: dict[Variants, Exploration] = {(): exploration}
         self._replays: dict[Variants, Result] = {}
         self._may_reuse_handles = True
         self._may_use_threads = True
