@@ -5,8 +5,8 @@ not depend on the results of the target, and Hypothesis can replay it from its d
 """
 
 import contextlib
+import importlib
 import struct
-import sys
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from functools import partial
@@ -35,6 +35,7 @@ NUMBERS = struct.Struct(f"<{MIX_SIZE + PROGRAM_LENGTH}I")
 They are drawn as bytes, because Hypothesis would try many near copies of a list.
 """
 THOROUGH_INTERVAL = 3  # if handles are stateless, only one program in three gets new handles and the slow operations
+FIRST_WITH_CONSTANTS = (6, 131, 7)  # the release of Hypothesis that added ``is_local_module_file``
 
 PROGRAMS = Stat("programs", plural="call sequences", singular="call sequence")
 CALLS = Stat("calls")
@@ -63,7 +64,7 @@ def run_random_programs(context: CheckContext, session: Session, count: int = MA
     def search(drawn: bytes) -> None:
         runner.run(drawn)
 
-    with session, _without_local_constants():
+    with session, _without_local_constants(hypothesis.__version_info__):
         try:
             search()
         except Violation as violation:
@@ -75,11 +76,11 @@ def run_random_programs(context: CheckContext, session: Session, count: int = MA
             raise
 
 
-def _without_local_constants() -> AbstractContextManager[None]:
+def _without_local_constants(version: tuple[int, ...]) -> AbstractContextManager[None]:
     """Keep Hypothesis from parsing all imported files for constants to draw, which is slow and has no public switch."""
-    providers = sys.modules.get("hypothesis.internal.conjecture.providers")
-    if not hasattr(providers, "is_local_module_file"):  # older versions do not look for constants
+    if version < FIRST_WITH_CONSTANTS:
         return contextlib.nullcontext()
+    providers = importlib.import_module("hypothesis.internal.conjecture.providers")
     return patched(providers, "is_local_module_file", lambda _path: False)
 
 
