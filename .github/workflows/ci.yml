@@ -132,7 +132,7 @@ jobs:
           python-version: "3.13"
       - run: pip install tox-uv && tox run -e browser
 
-  # An hour of fault injection, then the full mutation tests.
+  # The deep gate, an hour of fault injection, and then the full mutation tests.
   soak:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
@@ -145,5 +145,6 @@ jobs:
         with:
           python-version: "3.13"
       - run: sudo apt-get update && sudo apt-get install --yes strace
+      - run: pip install tox-uv && tox run -e gate -- --effort 10
       - run: pip install . && fencepost chaos worker.py --minutes 30 && fencepost chaos client.py --minutes 30
-      - run: pip install tox-uv && tox run -e exam -- --effort 1 && tox run -e exam -- --full
+      - run: tox run -e exam -- --effort 1 && tox run -e exam -- --full

@@ -12,10 +12,12 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.gate.techniques.support import needs_strace
 from tests.harness.project import ROOT, append, edit, gate, harness, paste, run, work_in_a_copy
 from tests.waiting import eventually
 
-LATE_LEASE = ("AND :now_ms < lease_until", "AND :now_ms <= lease_until")
+LOST_PLACE = ("ORDER BY seq LIMIT", "ORDER BY attempts > 1, seq LIMIT")
+NO_SYNC = ("    if directory:\n        _sync_directory(directory)\n", "")
 EARLY_COMMIT = ('_reach(fault, "after-total")', 'con.executescript("BEGIN"); _reach(fault, "after-total")')
 EARLY_AUDIT = ('_reach(fault, "after-audit")', 'con.executescript("BEGIN IMMEDIATE"); _reach(fault, "after-audit")')
 
@@ -63,8 +65,8 @@ def replace_engine(status=0, program=STAND_IN):
 def replace_stateful_tests(source):
     for file in Path("stateful_tests").glob("test_*.py"):
         file.unlink()
-    marks = "@pytest.mark.model_check\n@pytest.mark.machine"
-    Path("stateful_tests/test_first.py").write_text(f"import pytest\n{marks}\ndef test_first(): pass")
+    tests = [f"@pytest.mark.{mark}\ndef test_{mark}(): pass" for mark in ("model_check", "machine")]
+    Path("stateful_tests/test_first.py").write_text("\n".join(["import pytest", *tests]))
     Path("stateful_tests/test_it.py").write_text(source)
 
 
@@ -77,20 +79,24 @@ def readme_lines():
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
-    edit("worker.py", *LATE_LEASE)
-    red = gate("--seed", "1", "--strict", "--maxfail=1")  # the last one only ends the engine sooner
+    assert "'s/{}/{}/'".format(*LOST_PLACE) in (ROOT / "README.md").read_text()
+    edit("worker.py", *LOST_PLACE)
+    red = gate("--seed", "1")
     lines = red.stdout.splitlines()
     assert (red.returncode, lines[-1]) == (1, "verdict: invalid")
     assert len(lines) <= 60
     assert [line for line in readme_lines() if line not in lines] == []
     verdict = json.loads(Path("fencepost-results/verdict.json").read_text())
-    assert (verdict["verdict"], verdict["seed"]) == ("invalid", 1)
+    assert (verdict["verdict"], verdict["seed"]) == ("valid", 1)  # only Hypothesis finds this bug, not the engine
+    assert "\nchaos           18 passed in " in red.stdout
 
     again = paste(red.stdout, "reproduce")
     assert again.returncode == 1
     assert re.search(r"    con = .*regressions/", red.stdout, re.DOTALL)[0] in again.stdout
 
     assert paste(red.stdout, "keep as a regression test").returncode == 0
+    (file,) = Path("stateful_tests/regressions").glob("test_*.py")
+    assert file.read_text() == (ROOT / file).read_text(), "the project ships this test"
     kept = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions"]
     assert run(*kept).returncode == 1
     assert run(sys.executable, "-m", "ruff", "check", "stateful_tests").returncode == 0
@@ -200,23 +206,21 @@ def test_an_operation_that_can_never_succeed_fails_with_a_message():
     assert "no sequence has reached heartbeat: up to the deadline; heartbeat: SIGKILL at " in process.stdout
 
 
-@pytest.mark.parametrize(
-    ("file", "addition", "message"),
-    [
-        ("stateful_tests/situations.py", 'SITUATIONS["clam"] = {}', "SITUATIONS has clam, but"),
-        (
-            "model/operations.py",
-            "def kill(state): ...\nRECEIVER += (Operation(kill, []),)",
-            "would replace Machine.kill",
-        ),
-    ],
-    ids=["unknown operation", "name of a rule"],
-)
-def test_a_declaration_that_would_be_lost_is_an_error(file, addition, message):
-    Path(file).write_text(f"{Path(file).read_text()}\n{addition}\n")
+def test_a_situation_of_an_unknown_operation_is_an_error():
+    append("stateful_tests/situations.py", 'SITUATIONS["clam"] = {}')
     process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py")
     assert process.returncode != 0
-    assert message in process.stdout
+    assert "SITUATIONS has clam, but" in process.stdout
+
+
+@pytest.mark.slow
+def test_an_operation_may_have_the_name_of_a_rule():
+    """The program is wrong only after three events, so no prefix shows the bug."""
+    append("model/client.py", "def kill(state): return state, len(state.ledger)")
+    append("model/operations.py", 'RECEIVER += (Operation(client.kill, []),)\nOPERATIONS["kill"] = RECEIVER[-1]')
+    append("client.py", 'def kill(con): return min(2, con.execute("SELECT count(*) FROM ledger").fetchone()[0])')
+    process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py")
+    assert "kill() is 2, expected 3" in process.stdout
 
 
 @pytest.mark.slow
@@ -237,7 +241,7 @@ def test_the_harness_needs_three_packages_and_shows_its_coverage(monkeypatch):
     process = harness("--client", "client.py")
     assert process.returncode == 0
     assert re.search(r"model/client.py: \d+ states, [\d,]+ transitions \(calls <= 4, ledger <= 3\)\n", process.stdout)
-    assert re.search(r"client.py: \d+ situations, and 150 random sequences\n", process.stdout)
+    assert re.search(r"client.py: \d+ situations, and \d+ random sequences of [\d,]+ calls\n", process.stdout)
 
 
 @pytest.mark.slow
@@ -269,9 +273,10 @@ def test_the_light_environment_names_the_full_one_for_other_files(monkeypatch, a
 def test_some_arguments_run_only_the_engine(arguments):
     replace_engine(status=2)
     process = gate(*arguments.split(), "--hypothesis-seed=7")
+    strict = "" if "missing" in arguments else " --strict"
     note = "note: worker_postgres.py uses a database server, so only the engine checks it\n"
     assert process.returncode == 2
-    assert process.stdout.startswith(f"{note if 'postgres' in arguments else ''}engine: --seed=7 {arguments}\n")
+    assert process.stdout.startswith(f"{note if 'postgres' in arguments else ''}engine: --seed=7 {arguments}{strict}\n")
 
 
 def test_widen_is_refused_if_only_the_engine_runs():
@@ -308,11 +313,50 @@ def test_a_file_that_opens_no_database_is_one_failure(of_engine, of_gate):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("arguments", "status"), [("--seed 7", 1), ("--client client.py", 0)])
-def test_a_should_clause_fails_only_a_strict_gate(arguments, status):
+@pytest.mark.parametrize(
+    ("arguments", "status"),
+    [("--seed 7", 1), ("--client client.py -x", 1), ("--client mine.py", 0), ("--client mine.py --strict", 1)],
+)
+def test_a_should_clause_fails_the_shipped_files_and_a_strict_gate(arguments, status):
     replace_engine()
-    replace_stateful_tests(f"{PROBE}\n@pytest.mark.should\ndef test_advice(): assert False")
+    shutil.copy("client.py", "mine.py")
+    replace_stateful_tests(f"{PROBE}\n@pytest.mark.should\ndef test_advice_for_the_client(): assert False")
     assert gate(*arguments.split()).returncode == status
+
+
+@pytest.mark.slow
+@needs_strace
+@pytest.mark.parametrize(
+    ("arguments", "status"),
+    [("-x worker.py", 1), ("--worker mine.py", 0), ("--worker worker.py --client other.py", 1)],
+)
+def test_a_commit_that_a_power_loss_undoes_is_only_a_warning_in_another_solution(arguments, status):
+    edit("worker.py", *NO_SYNC)
+    shutil.copy("worker.py", "mine.py")
+    shutil.copy("client.py", "other.py")
+    process = gate(*arguments.split(), "-k", "power_cut", "--effort", "0.1")
+    assert process.returncode == status
+    assert "power loss" in process.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("arguments", "for_the_engine", "sequences"),
+    [
+        ("--client client.py --effort 0.5", "--strict --effort=0.05 --deselect=client.py::interleave[receive]", 15),
+        ("--client client.py --effort 10", "--strict --effort=1", 300),
+        ("--client mine.py --effort 2", "", 60),
+    ],
+)
+def test_the_effort_scales_both_the_harness_and_the_engine(arguments, for_the_engine, sequences):
+    replace_engine()
+    shutil.copy("client.py", "mine.py")
+    replace_stateful_tests(
+        f"from stateful_tests.support import examples\ndef test_it(): assert examples(30).max_examples == {sequences}"
+    )
+    process = gate("--seed", "1", *arguments.split())
+    assert process.returncode == 0
+    assert f"engine: --seed=1 {arguments} {for_the_engine}".strip() in process.stdout.splitlines()
 
 
 @pytest.mark.slow
@@ -320,7 +364,7 @@ def test_a_should_clause_fails_only_a_strict_gate(arguments, status):
     ("source", "message"),
     [
         ("import missing", "error: cannot be imported"),
-        ("", "error: pytest exited with status 5"),
+        ("", "error: no property has run"),
         ("import os\ndef test_exit(): os._exit(0)", "error: a call hung or ended its process"),
         ("import signal\ndef test_hang(): signal.pause()", "error: a call hung"),
         (PROBE.replace("(8)", "(99)") + "    raise ValueError('a line\\n' * 99)", "  and 91 more"),
