@@ -2,8 +2,8 @@
 
 A comparison shows that a program agrees with its model. But one person usually writes both, and can make the same
 mistake twice. These guarantees come from the exercises instead. They look at what a call is given, what it changes and
-what it returns, and never at its name, so they also bind an operation that is added later. ``reading.py`` says how they
-tell a worker from an operator, and a refusal from a success.
+what it returns, so they also bind an operation that is added later. They know only two by name: ``claim`` polls for any
+job, and ``redrive`` brings one back. ``reading.py`` tells a worker from an operator, and a refusal from a success.
 
 The model check and the state machines check each guarantee after each call.
 """
@@ -259,11 +259,14 @@ def _due_jobs_are_leased(step: Transition) -> Iterator[str]:
     """An operation may choose among the jobs, as by id or priority. An experiment shows which of them it asks for.
 
     The same call is made in a queue that has only the due jobs, as if each had just been enqueued. Whatever it leases
-    there, it must lease here: a retry, an expired lease or a near deadline is no reason to pass a job over.
+    there, it must lease here: a retry or a near deadline is no reason to pass a job over. Neither is an expired lease,
+    unless the operation never takes one over, and leaves that to ``claim``.
     """
     if "owner" not in step.call or step.tickets or step.call.killed_at:
         return
     due = [job for job in step.before.jobs if is_due(job, step.now_ms) and job.attempts < job.max_attempts]
+    if step.call.operation != "claim":
+        due = [job for job in due if job.status == "pending" or _would_take_over(step, job)]
     if not due:
         return
     leased = reading.leased_ids(step.before, step.after)
@@ -276,6 +279,13 @@ def _due_jobs_are_leased(step: Transition) -> Iterator[str]:
         is_alike = older._replace(seq=newer.seq, id=newer.id, deadline=newer.deadline) == newer
         if is_alike and newer.id in leased and older.id not in leased and newer.id not in step.call.values():
             yield f"leases {newer.id!r}, although the older job {older.id!r} is due, too"
+
+
+def _would_take_over(step: Transition, job: Job) -> bool:
+    """Return whether the call leases the job if that is the only one, and its first lease has ended long ago."""
+    before = step.before._replace(jobs=(job._replace(attempts=1, token=1, lease_until=-1),), redrives=())
+    after, _ = step.operation.model(before, *step.call.arguments)
+    return bool(reading.leased_ids(before, after))
 
 
 def _as_new(job: Job) -> Job:

@@ -263,6 +263,9 @@ RIGHT_QUEUES = {
     "a heartbeat that may shorten": heartbeat(lambda old, new: new != old, lambda _job: True),
     "a heartbeat that always writes": heartbeat(lambda _old, _new: True, lambda job: job.lease_until),
     "a claim by id": claim_by_id(),
+    "a claim that leaves expired leases to the others": claim_by_id(
+        lambda job: job if job.status == "pending" else job._replace(status="done")
+    ),
     "a claim of two": claim_of_two(),
     "a batch with a result for each ticket": batch(),
     "a batch with a count": batch(lambda results: results.count("done")),
