@@ -35,8 +35,11 @@ from stateful_tests import __main__ as harness
 from stateful_tests.parts import WIDEN_OPTION, WRONG_MODEL
 
 ENGINE = (sys.executable, "-P", "-m", "fencepost", "gate")
-ENGINE_SHARE = 0.1
-"""The engine's effort after the harness on the shipped files, as a share of the gate's. The two overlap widely."""
+ENGINE_SHARE = 0.2
+"""The engine's effort after the harness on the shipped files, as a share of the gate's. The two overlap widely.
+
+With less, an operation gets a single scenario, and that may be a call that is refused before its first statement.
+"""
 SESSION_RACES = "client.py::interleave[receive]"
 """The slowest check, which runs only at the engine's full effort. Other checks race each call of such a session."""
 ON_SQLITE = {(PROJECT_ROOT / name).resolve() for name in ("worker.py", "client.py")}

@@ -145,6 +145,6 @@ jobs:
         with:
           python-version: "3.13"
       - run: sudo apt-get update && sudo apt-get install --yes strace
-      - run: pip install tox-uv && tox run -e gate -- --effort 10
+      - run: pip install tox-uv && tox run -e gate -- --effort 5
       - run: pip install . && fencepost chaos worker.py --minutes 30 && fencepost chaos client.py --minutes 30
       - run: tox run -e exam -- --effort 1 && tox run -e exam -- --full

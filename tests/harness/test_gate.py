@@ -343,8 +343,8 @@ def test_a_commit_that_a_power_loss_undoes_is_only_a_warning_in_another_solution
 @pytest.mark.parametrize(
     ("arguments", "for_the_engine", "sequences"),
     [
-        ("--client client.py --effort 0.5", "--strict --effort=0.05 --deselect=client.py::interleave[receive]", 15),
-        ("--client client.py --effort 10", "--strict --effort=1", 300),
+        ("--client client.py --effort 0.5", "--strict --effort=0.1 --deselect=client.py::interleave[receive]", 15),
+        ("--client client.py --effort 5", "--strict --effort=1", 150),
         ("--client mine.py --effort 2", "", 60),
     ],
 )
