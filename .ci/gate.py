@@ -200,6 +200,7 @@ def verdict_on_mixed_files(plan: Plan) -> Verdict:
             print(line)
     if status != Verdict.VALID.exit_status or not file.exists():
         return verdict_of(status)
+    # In verdict.json, a check that ended with a warning is listed under "failures", with the verdict "advice".
     warnings = [each["test"] for each in json.loads(file.read_text())["failures"] if each["verdict"] == "advice"]
     warned = [check for check in warnings if file_of(check) in SHIPPED]
     for check in warned:

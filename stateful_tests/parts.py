@@ -258,4 +258,5 @@ class _Plugin:
             return
         self._listener.add(failure)
         if failure and self._exit_first:
+            # Under xdist, its controller decides when to stop, and ignores ``session.shouldstop``.
             self._controller.shouldstop = "stopping after the first failure"

@@ -18,6 +18,8 @@ from stateful_tests.transcript import different_rows
 
 
 class Outcome(NamedTuple):
+    """What the real call and the rival's calls have returned, and the rows afterwards."""
+
     result: object
     rival_results: list[object]
     rows: State
@@ -25,6 +27,8 @@ class Outcome(NamedTuple):
 
 @dataclass(frozen=True)
 class Race:
+    """A real call and the calls of its rival, in a database that starts with the rows of ``state``."""
+
     state: State
     call: Call
     rival: tuple[Call, ...]
@@ -48,7 +52,10 @@ class Race:
         return Outcome(results.pop(position), results, rows)
 
     def _run(self, program: Program, start: int) -> tuple[int, Outcome] | None:
-        """Let the rival in at the first chance from this statement on. Return its number, and the outcome."""
+        """Run the rival before the first statement, from number ``start`` on, at which the file is not locked.
+
+        Return the number of that statement and the outcome, or None if the file was locked at all of them.
+        """
         statements: list[str] = []
         entries: list[tuple[int, list[object]]] = []
         with program.database(self.state) as database:
