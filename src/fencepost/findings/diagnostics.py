@@ -101,6 +101,8 @@ class Diagnostic:
     trigger: Trigger
     message: str
     """One sentence in lower case, without a period. It names the trigger, if there is one."""
+    guarantee: str = ""
+    """The name of the guarantee, if the kind is ``BROKEN_GUARANTEE``."""
     location: Location | None = None
     """The line to look at first. None if the history does not point to one."""
     excerpts: tuple[Excerpt, ...] = ()

@@ -75,6 +75,8 @@ class Kind(StrEnum):
     """General: without any fault or concurrency, a call or the stored state differs from the model."""
     CHANGED_RESULT = "changed-result"
     """The results differ from the baseline that ``--keep`` saved."""
+    BROKEN_GUARANTEE = "broken-guarantee"
+    """A lease queue breaks one of the guarantees of ``QueueGuarantees``."""
     CONTRACT_VIOLATION = "contract-violation"
     """A solution of an exercise violates a clause of its contract."""
     HANG = "hang"

@@ -154,6 +154,7 @@ _BY_KIND: Mapping[Kind, _Texts] = {
     },
     Kind.WRONG_RESULT: {None: "fix the code or, if it behaves as intended, the model"},
     Kind.CHANGED_RESULT: {None: "if the change is intended, save the new results with --keep"},
+    Kind.BROKEN_GUARANTEE: {None: "fix the queue or, if it behaves as intended, waive the guarantee"},
     Kind.HANG: {None: "look for a lock that is never released, and give every wait a timeout"},
     Kind.PROCESS_EXIT: {None: "raise an exception instead of exiting"},
     Kind.RESOURCE_LEAK: {None: "release it in a finally block that also runs when the task is cancelled"},

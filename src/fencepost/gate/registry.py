@@ -10,6 +10,8 @@ from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.lock_techniques.faults import CancelHolder, ForkHolder, KillHolder
 from fencepost.gate.lock_techniques.races import InterleaveHolders
 from fencepost.gate.lock_techniques.serial import FormerHolders, HolderAnswers
+from fencepost.gate.queues.survey import Survey
+from fencepost.gate.queues.techniques import for_queue
 from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers
@@ -32,7 +34,7 @@ from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions.technique import Versions
 
 
-def techniques_for(target: Target) -> list[Technique]:
+def techniques_for(target: Target, survey: Survey | None = None) -> list[Technique]:
     """Return the techniques that may apply to a target. Those that find the most bugs for their time come first."""
     techniques: list[Technique] = [
         Answers(),
@@ -52,6 +54,8 @@ def techniques_for(target: Target) -> list[Technique]:
     if isinstance(target, Exercise) and target.contract:
         techniques += [Clauses(target.contract), Tidy()]
     techniques += [Versions(), WithCancellation(Crowd()), Forks()]
+    if survey:
+        return for_queue(techniques, survey)
     if isinstance(target.model, LockModel):
         return _for_lock(techniques)
     if target.recovered_parts:

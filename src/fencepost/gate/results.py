@@ -136,6 +136,18 @@ class StateRow:
     expected: str
 
 
+@dataclass(frozen=True, kw_only=True)
+class GuaranteeTable:
+    """What is known about the guarantees of a queue once its file is loaded. The guarantees go by their names."""
+
+    measured: str
+    broken: list[str]
+    """The guarantees that sequential calls have broken."""
+    waived: list[str]
+    untried: dict[str, str]
+    """The guarantees that no calls could break, with the reasons."""
+
+
 class Reproduction(Enum):
     """What happened when Fencepost ran a reproducer."""
 

@@ -34,6 +34,8 @@ class RunSettings:
     """The directory to which their places are relative."""
     is_known_to_repeat: bool = False
     """Whether another runner of this run has already seen the file repeat its results."""
+    survey: str = field(default="", repr=False)
+    """What another runner of this run has already found out about a queue, in an encoding of its own."""
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)

@@ -50,6 +50,10 @@ class Call(NamedTuple):
         return f"{self.function}({', '.join(map(repr, self.arguments))})"
 
 
+RESTART = Call("open")
+"""A step that closes all handles, really opens the storage as a new process does, and makes no call."""
+
+
 @dataclass(frozen=True, slots=True)
 class Raised:
     """The result of a call that raised an exception, such as ``Raised("KeyError")``.

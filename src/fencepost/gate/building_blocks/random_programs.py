@@ -123,7 +123,7 @@ class _ProgramRunner:
             call_choice, mix_index = divmod(rest, MIX_SIZE)
             if call := self._choose_call(trial, _rotated(operations, mix[mix_index]), call_choice):
                 context.stats[CALLS] += 1
-                trial.call_and_check(call, client)
+                trial.call_and_check(call, context.target.client_for(call, client))
         trial.check_final_state()
         return True  # tells ``HandleReuse`` not to repeat the trial: it has no fault that it could have missed
 

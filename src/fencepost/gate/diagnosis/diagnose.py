@@ -17,6 +17,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.differences import difference_of, notes_on, sequential_results
 from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.faults import explain_lock, explain_write
+from fencepost.gate.diagnosis.guarantees import as_breach, with_culprit
 from fencepost.gate.diagnosis.locks import explain_holders, remedy_for_lock
 from fencepost.gate.diagnosis.power_loss import explain_power_loss, notes_on_power_loss
 from fencepost.gate.diagnosis.races import explain_race
@@ -68,8 +69,17 @@ def _diagnose(evidence: TrialEvidence, counterfactuals: Counterfactuals, target:
     if isinstance(evidence.violation.problem, AfterClockChange):
         return diagnose_clock_change(evidence.violation.problem, evidence, counterfactuals, target)
     if isinstance(evidence.violation.problem, AfterSecondOpen):
-        return diagnose_second_open(evidence, counterfactuals, target)
+        diagnostic = diagnose_second_open(evidence, counterfactuals, target)
+    else:
+        diagnostic = _diagnose_by_rules(evidence, counterfactuals, target)
+    guarantee = evidence.violation.guarantee
+    return as_breach(diagnostic, evidence, guarantee) if guarantee else diagnostic
+
+
+def _diagnose_by_rules(evidence: TrialEvidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
     conclusion = _conclude(evidence, counterfactuals)
+    if evidence.violation.guarantee:
+        conclusion = with_culprit(conclusion, evidence, evidence.violation.guarantee)
     statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
     locator = Locator(target.module.__file__, statements)
     difference = difference_of(evidence, counterfactuals)

@@ -238,6 +238,9 @@ class TrialEvidence:
         previous_round = None
         remarks: list[str] = []
         for index, step in enumerate(steps):
+            if isinstance(step, ProbesBegin) and self.violation.guarantee:  # the drain of a queue is part of the story
+                self._add_calls_of_new_process(operations_in(steps[index:]))
+                return
             if isinstance(step, ProbesBegin):
                 self.probes = [self.printable(probe) for probe in steps[index:] if isinstance(probe, Operation)]
                 self._add_failed_probe()
@@ -261,14 +264,17 @@ class TrialEvidence:
     def _add_restart(self, restored: PowerRestored, later_steps: Sequence[TimelineStep]) -> None:
         """Treat the probes after a power loss as calls of a new process. They show which calls have survived."""
         self.opening = self._call(Operation(Call("open"), None, trace=restored.opening))
-        probes = [replace(probe, client=PROBING_CLIENT) for probe in operations_in(later_steps)]
-        self.episodes += [Episode([self._call(operation)]) for operation in [*restored.epilogue, *probes]]
+        self.episodes += [Episode([self._call(operation)]) for operation in restored.epilogue]
+        self._add_calls_of_new_process(operations_in(later_steps))
+
+    def _add_calls_of_new_process(self, probes: Sequence[Operation]) -> None:
+        self.episodes += [Episode([self._call(replace(probe, client=PROBING_CLIENT))]) for probe in probes]
 
     def _add_failed_probe(self) -> None:
         """Treat a probe that raised as a call of a new process, since it matters where it raised."""
         probe = self.probes[-1]
         if isinstance(probe.result, Raised) and probe.trace:
-            self.episodes.append(Episode([self._call(replace(probe, client=PROBING_CLIENT))]))
+            self._add_calls_of_new_process([probe])
 
     def _overlaps_last_episode(self, call: TracedCall) -> bool:
         """Return whether this call began during an earlier one. After a hang, no checker has seen the two together."""

@@ -91,7 +91,7 @@ def explain_symptom(evidence: TrialEvidence) -> Conclusion | None:  # noqa: C901
         ):
             return None
         case _:
-            return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), _last_stack(last_call))
+            return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), last_stack(last_call))
 
 
 def _explain_fork(evidence: TrialEvidence, problem: ForkBlocked | SharedConnection) -> Conclusion:
@@ -157,7 +157,7 @@ def explain_generally(evidence: TrialEvidence) -> Conclusion:
     if faulted:
         message = _with_circumstances(evidence, _symptom(evidence), [failing] if failing else [])
         return _conclusion(evidence, Kind.FAILED_RECOVERY, message, _fault_stack(faulted) or error_stack)
-    stack = error_stack or _last_stack(evidence.calls[-1] if evidence.calls else None)
+    stack = error_stack or last_stack(evidence.calls[-1] if evidence.calls else None)
     return _conclusion(evidence, Kind.WRONG_RESULT, _symptom(evidence) + condition(evidence.triggers), stack)
 
 
@@ -203,7 +203,7 @@ def _fault_stack(call: TracedCall | None) -> CallStack:
     if call is None:
         return ()
     event, _ = call.faults[0]
-    return event.stack or call.error_stack or _last_stack(call)
+    return event.stack or call.error_stack or last_stack(call)
 
 
 def _race_stack(evidence: TrialEvidence) -> CallStack:
@@ -225,7 +225,7 @@ def _race_stack(evidence: TrialEvidence) -> CallStack:
         if step.impact.writes or evidence.has_wrong_results(race):
             return step.event.stack
     writers = [call for call in race if not call.only_reads] or race
-    return _last_stack(writers[0]) if writers else ()
+    return last_stack(writers[0]) if writers else ()
 
 
 def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[TracedStep]:
@@ -235,7 +235,7 @@ def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[Tra
     return [step for step in call.own_steps if step.time_ns > overtaken_ns]
 
 
-def _last_stack(call: TracedCall | None) -> CallStack:
+def last_stack(call: TracedCall | None) -> CallStack:
     """Return the stack of a call's last write, or else of its last read, or else of any last step."""
     steps: list[TracedStep] = call.own_steps if call else []
     candidates = (

@@ -24,6 +24,7 @@ from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_EPISODES = 5
+MAX_EPISODES_OF_QUEUE = 14  # enough to tell how a worker became stale, and what it then did
 MAX_DETAILED_IN_SEQUENCE = 2  # without a fault or a race, any of the last calls may be the one with the bug
 MAX_STEPS = 10  # of one call
 MAX_PROBES = 3
@@ -42,6 +43,7 @@ def timeline_of(
 ) -> list[Entry]:
     builder = _Builder(evidence, conclusion, locator)
     episodes = list(evidence.episodes)
+    shown = MAX_EPISODES_OF_QUEUE if evidence.violation.guarantee else MAX_EPISODES
     if builder.shows_opening:
         episodes.insert(0, Episode([evidence.opening]))
 
@@ -53,7 +55,7 @@ def timeline_of(
     entries = []
     left_out = 0
     for number, episode in enumerate(episodes):
-        is_recent = any(end - MAX_EPISODES <= number < end for end in ends)
+        is_recent = any(end - shown <= number < end for end in ends)
         if not is_recent and not any(map(builder.is_detailed, episode.calls)):
             left_out += len(episode.calls)
             continue

@@ -6,12 +6,14 @@ the same *kind* (see ``Scenario.kind``) are so alike that only the first is trie
 
 from collections.abc import Hashable, Sequence
 from functools import cached_property
+from itertools import islice
+from random import Random
 
 from fencepost.gate.engine.probes import ProbedModel
 from fencepost.gate.results import SHORT
 from fencepost.gate.target.target import Target
-from fencepost.model.base import WAIT
-from fencepost.model.explore import Scenario, StateSpace
+from fencepost.model.base import WAIT, Call
+from fencepost.model.explore import Scenario, StateSpace, random_writes
 
 SHORT_STATES = 50  # the short scenarios start in this many states, so that they need no full exploration
 
@@ -73,6 +75,10 @@ class Exploration:
     def scenarios_of(self, operation: str) -> list[Scenario]:
         """Return the first scenario of each kind that calls this operation."""
         return [scenario for scenario in self.scenarios if scenario.call.function == operation]
+
+    def writes(self, random: Random, limit: int) -> list[Call]:
+        """Return about this many calls, which start on a new storage and change the state."""
+        return list(islice(random_writes(self.target.model.large, random.choice), limit))
 
     def is_writer(self, part: str) -> bool:
         """Return whether a part of a technique names an operation that can change the state."""

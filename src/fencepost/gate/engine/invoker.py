@@ -9,11 +9,10 @@ from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.hangs import heartbeat
-from fencepost.gate.engine.restarts import RESTART
 from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import CancelledCall
-from fencepost.model.base import WAIT, Call
+from fencepost.model.base import RESTART, WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.storage.interception.failpoints import begin_call
 from fencepost.storage.interception.tracing import Recording

@@ -10,11 +10,12 @@ from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.normalization import normalize
-from fencepost.gate.engine.probes import ProbedModel, Probes
+from fencepost.gate.engine.probes import Drain, ProbedModel, Probes
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.target import Target
 from fencepost.model.base import Ticket
 from fencepost.model.history import Operation
+from fencepost.model.linearizability import final_states
 from fencepost.model.queries import steps
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.sqlite.files import fingerprint
@@ -78,8 +79,14 @@ class Observer:
         return self._cache[key]
 
     def allowed_in(self, state: object, probes: Probes | None = None) -> Sequence[Any]:
-        """Return the observations that are correct if the model is in this state."""
+        """Return the observations that are correct if the model is in this state. A ``Drain`` has too many."""
         return allowed_observations(self._target, state, probes)
+
+    def fits(self, observation: Any, states: Collection[Any], probes: Probes) -> bool:
+        """Return whether an observation is correct in one of these states."""
+        if isinstance(probes, Drain):
+            return bool(final_states(probes.judge, probes.history(observation), states))
+        return any(observation in self.allowed_in(state, probes) for state in states)
 
     def _cache_key(self, probes: Probes) -> Hashable | None:
         """Return a key under which the observation can be cached, or None. Many trials end with the same bytes."""
@@ -121,6 +128,8 @@ def probes_of(target: Target, states: Collection[Any] = (), held: Collection[Tic
         return Probes()
     if isinstance(model, ProbedModel):
         return model.probes_for(states or [model.empty], held)
+    if target.judge:
+        return Drain(target.judge.probes, judge=target.judge)
     return Probes(tuple(model.probes))
 
 

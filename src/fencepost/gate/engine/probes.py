@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from fencepost.gate.engine.call_log import CallLog
@@ -11,7 +11,8 @@ from fencepost.gate.engine.snapshots import Prefix
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
-from fencepost.model.history import Operation
+from fencepost.model.history import Operation, in_sequence
+from fencepost.model.queue_judge import QueueJudge
 
 NOT_CALLED: Final = "not called, because an earlier probe returned nothing to pass to it"
 """Takes the place of the result of a probe."""
@@ -78,6 +79,35 @@ class Probes:
                 relevant.append(index)
             allowed = matching
         raise AssertionError("the observation is one of the allowed ones")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Drain(Probes):
+    """The probes of a ``QueueJudge``. Too many observations are correct to list them, so they are judged as calls."""
+
+    judge: QueueJudge = field(compare=False)
+
+    def make(self, invoker: Invoker, call_log: CallLog, client: int = 0) -> list[Operation]:
+        """Make the calls, except for a claim right after one that has found nothing. ``client`` is the first worker."""
+        tickets = dict(call_log.tickets)
+        direction = -1 if client < 0 else 1  # the clients of the trial have no negative numbers
+        operations = []
+        is_empty = False
+        for call in self.calls:
+            if not call_log.has_tickets_for(call) or (is_empty and call.ticket):
+                operations.append(Operation(call, NOT_CALLED))
+                continue
+            worker = self.judge.worker_of(call)
+            operation = invoker.call(call, client + direction * worker)
+            operations.append(replace(operation, client=worker))
+            is_empty = call.ticket is not None and call.ticket not in call_log.tickets
+        call_log.tickets = tickets
+        return operations
+
+    def history(self, results: Sequence[object]) -> list[Operation]:
+        """Return the calls that were made for an observation."""
+        made = [(call, result) for call, result in zip(self.calls, results, strict=True) if result != NOT_CALLED]
+        return in_sequence(Operation(call, result, self.judge.worker_of(call)) for call, result in made)
 
 
 class ProbedModel(Model, ABC):

@@ -17,12 +17,8 @@ from typing import Any
 
 from fencepost.drivers.files.patch import ignoring_files
 from fencepost.gate.target.target import Target
-from fencepost.model.base import Call
 from fencepost.storage.interception.failpoints import on_failpoint
 from fencepost.storage.interception.tracing import paused
-
-RESTART = Call("open")
-"""A step of the baseline that really opens the storage, and makes no call."""
 
 
 class Restarts:

@@ -159,4 +159,4 @@ class Session:
         if scenario.before not in self.go_to(scenario).states:
             return False
         probes = self.observer.probes_for([scenario.before])
-        return self.observer.observe_final(probes) in self.observer.allowed_in(scenario.before, probes)
+        return self.observer.fits(self.observer.observe_final(probes), [scenario.before], probes)

@@ -1,5 +1,7 @@
 """Brings the storage into the state in which a scenario starts, and caches a snapshot of that state."""
 
+import contextlib
+import copy
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -116,6 +118,8 @@ class Snapshots:
                 os.unlink(path)
         self._clients.restarts.note_restored(snapshot.content if snapshot.operations else None)
         self._call_log.tickets = dict(snapshot.tickets)
+        if self._target.judge:  # a call may change its ticket, and the next trial must not see that
+            self._call_log.tickets = {ticket: _copy_of(value) for ticket, value in snapshot.tickets.items()}
         self._call_log.completed = list(snapshot.operations)
         self._call_log.aborted.clear()
         self._call_log.is_reproducible = True
@@ -141,7 +145,7 @@ class Snapshots:
         self.restore(self._by_prefix[cached])
         for call in prefix[len(cached) :]:
             if self._call_log.has_tickets_for(call):  # if not, an earlier call failed, which ``replay`` reports
-                self._call_log.completed.append(self._invoker.call(call))
+                self._call_log.completed.append(self._invoker.call(call, self._target.client_for(call)))
         self._by_prefix[prefix] = self.take()
         return self._by_prefix[prefix]
 
@@ -167,3 +171,11 @@ class Snapshots:
         except OSError:  # it exists only in a process that has called ``confine_to``
             return set()
         return {f"{self._temporary_directory}/{name}" for name in names}
+
+
+def _copy_of(value: object) -> object:
+    """Copy as much of an object as can be copied. It may refer to a connection or a lock."""
+    for make_copy in (copy.deepcopy, copy.copy):
+        with contextlib.suppress(Exception):
+            return make_copy(value)
+    return value

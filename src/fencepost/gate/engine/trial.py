@@ -1,6 +1,6 @@
 """A trial: one execution of a scenario, which is recorded step by step and checked against the model."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from itertools import zip_longest
 from typing import Any
@@ -10,8 +10,7 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.effect_oracle import AcceptedTrial
 from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, WaitCheckpoint, final_wait
-from fencepost.gate.engine.probes import Probes
-from fencepost.gate.engine.restarts import RESTART
+from fencepost.gate.engine.probes import NOT_CALLED, Drain, Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
 from fencepost.gate.results import StateRow
@@ -19,13 +18,15 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
 from fencepost.gate.violations.timeline import FaultEvent, ProbesBegin, Remark, TimelineStep, operations_in
 from fencepost.gate.violations.violation import RecordedResult, Violation
-from fencepost.model.base import WAIT, Call
+from fencepost.model.base import RESTART, WAIT, Call
 from fencepost.model.explore import Scenario
 from fencepost.model.generated import masked
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from fencepost.model.instances import Instance
 from fencepost.model.linearizability import ANYTHING, final_states
 from fencepost.model.queries import steps
+from fencepost.model.queue_guarantees import Guarantee
+from fencepost.model.queue_judge import AnyAnswer
 from fencepost.storage.busy import is_busy
 from fencepost.storage.interception.failpoints import Failpoint, on_failpoint
 
@@ -56,6 +57,8 @@ class Trial:
         self.probes: Probes | None = None
         """The probes of the final state, if they are not to follow from ``states``."""
         self._history = list(start.history)
+        self._premise: tuple[Collection[Any] | None, int] = (None, 0)
+        """The states that were last assumed, and the length of the history then. None stands for the empty state."""
         self._start = start
         self._scenario = scenario
         self._never_opened = never_opened
@@ -80,6 +83,11 @@ class Trial:
     def remark(self, text: str) -> None:
         """Add a comment to the reproducer."""
         self.steps.append(Remark(text))
+
+    def assume(self, states: Iterable[Any]) -> None:
+        """Replace the possible states, for a reason that the history does not show."""
+        self.states = set(states)
+        self._premise = (frozenset(self.states), len(self._history))
 
     # Checking results
 
@@ -135,14 +143,14 @@ class Trial:
         if restarts.count > self._restarts:
             self._restarts = restarts.count
             recovered = {after for state in self.states for after, _ in steps(self.model, state, RESTART)}
-            self.states = self.states | recovered
+            self.assume(self.states | recovered)
 
     def _explain(self, operations: Sequence[Operation], states: Iterable[object]) -> Problem:
         if len(operations) > 1:
             return NotLinearizable(tuple(operations))
         (operation,) = operations
         expected = [result for state in states for _, result in steps(self.model, state, operation.call)]
-        return WrongResult(operation, tuple(expected))
+        return WrongResult(operation, tuple(result for result in expected if not isinstance(result, AnyAnswer)))
 
     # Checking the state
 
@@ -238,6 +246,9 @@ class Trial:
             return
         observer = self.session.observer
         probes = self._choose_probes()
+        if isinstance(probes, Drain):
+            self._check_drain(probes, observe(probes))
+            return
         try:
             observation = observe(probes)
             allowed = [view for state in self.states for view in observer.allowed_in(state, probes)]
@@ -255,6 +266,16 @@ class Trial:
         if self.session.target.observer:
             raise self._wrong_state(observation, sorted(allowed, key=repr))
         raise self._wrong_probe(probes, observation, allowed)
+
+    def _check_drain(self, drain: Drain, results: Sequence[object]) -> None:
+        """Check the calls of a drain one by one, up to the first whose result is wrong."""
+        observer = self.session.observer
+        if observer.fits(results, self.states, drain):
+            return
+        self.steps.append(ProbesBegin())
+        traced = [probe for probe in observer.last_probes if probe.result != NOT_CALLED]
+        for operation in traced or drain.history(results):
+            self.check(operation)
 
     def _wrong_state(self, actual: object, allowed: Sequence[object]) -> Violation:
         violation = self.violation(WrongState.between(actual, *allowed))
@@ -285,9 +306,15 @@ class Trial:
             recorded_results=[RecordedResult(result, repr(result)) for result in results],
             layout=self.session.layout,
             history=tuple(self._history),
+            guarantee=self._blame() if isinstance(problem, WrongResult | NotLinearizable) else None,
             has_untraced_statements=self.session.target.instruments.sqlite.untraced_count > self._untraced_before,
             topic=calls[-1].function if calls else "open",
         )
+
+    def _blame(self) -> Guarantee | None:
+        judge = self.session.target.judge
+        states, length = self._premise
+        return next(iter(judge.breaches(self._history[length:], states)), None) if judge else None
 
 
 def recovery_variants(target: Target) -> list[Sequence[int]]:

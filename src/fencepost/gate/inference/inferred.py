@@ -54,7 +54,6 @@ from functools import cached_property
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.probes import NOT_CALLED, ProbedModel, Probes
-from fencepost.gate.engine.restarts import RESTART
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.gate.inference.baseline import Baseline
 from fencepost.gate.inference.behaviors import BehaviorSearch, behavior_of
@@ -65,7 +64,7 @@ from fencepost.gate.target.arguments import combinations, domains_by_operation
 from fencepost.gate.target.frameworks import MISSING_CLOSE_REMEDY
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
-from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
+from fencepost.model.base import RESTART, WAIT, Call, ExplorationLimits, Raised, Step, Ticket
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
 from fencepost.model.generated import Places, generated_places

@@ -22,7 +22,7 @@ from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.presentation import outcome_text
 from fencepost.gate.report.verdict import passes
-from fencepost.gate.results import Check, Result, Status
+from fencepost.gate.results import Check, GuaranteeTable, Result, Status
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.protocol import TechniqueInfo
 
@@ -40,12 +40,14 @@ class TargetFile(pytest.File):
         super().__init__(**keywords)
         self.label = label  # the name of the file in reports
         self.settings = settings
+        self.guarantees: GuaranteeTable | None = None
         self._selectors = selectors  # what follows "::" on the command line: a technique, or the name of a check
         self._context = context
         self._exercise = settings.exercises.get(str(self.path))
         self._idle_runners: list[Runner] = []
         self._techniques: dict[str, TechniqueInfo] = {}
         self._is_known_to_repeat = False
+        self._survey = ""
         self._load_error: ConfigError | None = None
 
     def load(self) -> None:
@@ -58,6 +60,8 @@ class TargetFile(pytest.File):
             self._idle_runners.append(runner)
             self._techniques = runner.techniques
             self._is_known_to_repeat = not runner.recovers_in_open
+            self._survey = runner.survey
+            self.guarantees = runner.guarantees
 
     def collect(self) -> Iterator["CheckItem"]:
         if self._load_error:
@@ -114,7 +118,9 @@ class TargetFile(pytest.File):
 
     def _start_runner(self) -> Runner:
         settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
-        settings = replace(settings, exercise=self._exercise, is_known_to_repeat=self._is_known_to_repeat)
+        settings = replace(
+            settings, exercise=self._exercise, is_known_to_repeat=self._is_known_to_repeat, survey=self._survey
+        )
         runner = Runner(self.path, settings, self._context)
         self.config.add_cleanup(runner.close)
         return runner

@@ -22,6 +22,7 @@ from fencepost.gate.plugin.collection import CheckItem, TargetFile, adapt_keywor
 from fencepost.gate.plugin.scheduler import CheckScheduler
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages, terminal
+from fencepost.gate.report.guarantees import summarize
 from fencepost.gate.report.issue import issue_lines
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome, path_of
@@ -268,6 +269,11 @@ class GatePlugin:
             stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
             update=self._update,
             prints_issues=settings.print_issues,
+            queues=[
+                summarize(file.label, file.guarantees, self._outcomes, ran_all_checks=self._ran_all_checks)
+                for file in self._files
+                if file.guarantees
+            ],
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if settings.print_pins:

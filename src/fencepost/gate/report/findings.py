@@ -22,7 +22,8 @@ def result_of_violation(
         violation.clauses or target.clauses_on(check.technique) or target.clauses_on(violation.topic or check.part)
     )
     is_only_recommended = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
-    is_warning = bool(violation.framework) or (is_only_recommended and not violation.is_mandatory)
+    is_advice = violation.guarantee is not None and violation.guarantee.is_advice
+    is_warning = bool(violation.framework) or is_advice or (is_only_recommended and not violation.is_mandatory)
     status = Status.WARNING if is_warning else Status.FAILED
     diagnostic = diagnose(violation, target)
     if depends_on_timing:

@@ -77,10 +77,15 @@ def _cause(outcome: CheckOutcome) -> Hashable:
     if diagnostic.kind in WORKER_KINDS:
         return outcome.file, diagnostic.kind
     if diagnostic.location:
-        return outcome.file, merged_kind(diagnostic.kind), _function(diagnostic)
+        return outcome.file, diagnostic.guarantee or merged_kind(diagnostic.kind), _function(diagnostic)
     # A bug without a trigger has nothing to do with the technique that happened to run into it.
     technique = None if diagnostic.trigger is Trigger.NONE else outcome.check.technique
-    return outcome.file, diagnostic.kind, diagnostic.trigger, tuple(result.finding.clauses) or technique
+    return (
+        outcome.file,
+        diagnostic.guarantee or diagnostic.kind,
+        diagnostic.trigger,
+        tuple(result.finding.clauses) or technique,
+    )
 
 
 def _circumstances(outcome: CheckOutcome, diagnostic: Diagnostic) -> Hashable:

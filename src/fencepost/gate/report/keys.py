@@ -25,7 +25,7 @@ def key_of(diagnostic: Diagnostic, check: Check, project: Path) -> Key:
         place = check.technique
     else:
         place = place_of(diagnostic.location, project) if diagnostic.location else check.name
-    return Key(place, diagnostic.kind.value, diagnostic.trigger.name.lower().replace("_", "-"))
+    return Key(place, diagnostic.guarantee or diagnostic.kind.value, diagnostic.trigger.name.lower().replace("_", "-"))
 
 
 def covers(accepted: Key, found: Key) -> bool:

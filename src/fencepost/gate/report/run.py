@@ -8,6 +8,7 @@ from pathlib import Path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
+from fencepost.gate.report.guarantees import QueueSummary
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files, standalone_files
 from fencepost.gate.report.table import Row, tabulate
@@ -39,6 +40,8 @@ class Run:
     update: str = ""
     """What ``--accept`` has done."""
     prints_issues: bool = False
+    queues: Sequence[QueueSummary] = ()
+    """The guarantees of each file with ``QueueGuarantees``."""
 
     @cached_property
     def groups(self) -> list[Group]:

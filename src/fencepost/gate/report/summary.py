@@ -22,4 +22,10 @@ def render(run: Run) -> str:
     for row in run.rows:
         cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.brief_description)]
         lines.append(f"| {' | '.join(cells)} |")
+    for queue in run.queues:
+        lines += ["", f"### The {markdown_text(queue.heading)}", "", f"Measured: {markdown_text(queue.measured)}."]
+        lines += ["", "| Guarantee | Status | Details |", "|---|---|---|"]
+        lines += [f"| {row.name} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
+        if queue.caveat:
+            lines += ["", f"**Note:** {queue.caveat}"]
     return "\n".join(lines) + "\n"

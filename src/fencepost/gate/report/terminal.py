@@ -14,6 +14,7 @@ from fencepost.gate.report import page
 from fencepost.gate.report.annotations import annotations
 from fencepost.gate.report.files import write_results
 from fencepost.gate.report.grouping import count_groups
+from fencepost.gate.report.guarantees import QueueSummary, Standing
 from fencepost.gate.report.outcomes import UNJUDGED
 from fencepost.gate.report.presentation import group_lines
 from fencepost.gate.report.run import Run
@@ -28,6 +29,12 @@ _STATUS_STYLES = {
     Status.ERROR: styles.BAD,
     Status.FAILED: styles.BAD,
 }
+_STANDING_STYLES = {
+    Standing.KEPT: styles.GOOD,
+    Standing.BROKEN: styles.BAD,
+    Standing.WAIVED: styles.CAUTION,
+    Standing.UNTRIED: styles.FAINT,
+}
 _VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verdict.UNKNOWN: styles.CAUTION}
 
 
@@ -41,6 +48,8 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     display.write_commands(annotations(run))
     display.write(*table_lines(run.rows, display.width, verbose=verbose))
     display.write(*_output_lines(run))
+    for queue in run.queues:
+        display.write("", *_guarantee_lines(queue, display.width))
     if run.unchecked:
         label = Text("warning: ", styles.CAUTION)
         display.write("", *(line for text in run.unchecked for line in styles.hanging(label, text, display.width)))
@@ -95,6 +104,18 @@ def _output_lines(run: Run) -> list[Text]:
             if outcome.result.output:
                 lines += [Text(), Text(f"results of {outcome.file} without faults:", styles.STRONG)]
                 lines += map(Text, outcome.result.output)
+    return lines
+
+
+def _guarantee_lines(queue: QueueSummary, width: int | None) -> list[Text]:
+    name_width = max(len(row.name) for row in queue.rows)
+    label_width = max(len(row.standing) for row in queue.rows)
+    lines = [Text(queue.heading, styles.STRONG), *styles.hanging(Text("  measured: "), queue.measured, width)]
+    for row in queue.rows:
+        label = (f"{row.standing:<{label_width}}", _STANDING_STYLES[row.standing])
+        lines += styles.hanging(Text.assemble(f"  {row.name:<{name_width}}  ", label, "  "), row.text, width)
+    if queue.caveat:
+        lines += styles.hanging(Text("  note: "), queue.caveat, width)
     return lines
 
 

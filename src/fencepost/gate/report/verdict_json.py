@@ -12,6 +12,7 @@ from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import relative_path
 from fencepost.gate.explored import ExploredGroup, Workload, by_workload
+from fencepost.gate.report.guarantees import QueueSummary, Standing
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
@@ -47,6 +48,7 @@ _WORKER_RANKS = {
 # An error has the same keys as a finding.
 _NO_FINDING: JsonObject = {
     "kind": None,
+    "guarantee": None,
     "severity": None,
     "location": None,
     "clauses": [],
@@ -98,6 +100,7 @@ def render(run: Run) -> str:
         "unchecked": list(run.unchecked),
         "caveats": caveats(run.verdict, run.rows) or "",
         "techniques": [_encode_row(row) for row in run.rows],
+        "queues": [_encode_queue(queue) for queue in run.queues],
         "failures": [_encode_failure(outcome) for outcome in run.outcomes if outcome.result.status.is_problem],
     }
     return json.dumps(document, indent=1) + "\n"
@@ -122,6 +125,15 @@ def _encode_row(row: Row) -> JsonObject:
         "timed_out": [],  # always empty, but readers may rely on the key
         "unseen_drivers": row.unseen_drivers,
         "races": [_encode_races(workload, group) for workload, group in by_workload(row.explored).items()],
+    }
+
+
+def _encode_queue(queue: QueueSummary) -> JsonObject:
+    return {
+        "file": queue.file,
+        "measured": queue.measured,
+        "guarantees": {row.name: row.standing.value for row in queue.rows},
+        "untried": {row.name: row.text for row in queue.rows if row.standing is Standing.UNTRIED},
     }
 
 
@@ -162,6 +174,7 @@ def _encode_finding(finding: Finding, technique: str) -> JsonObject:
     diagnostic = finding.diagnostic
     return {
         "kind": diagnostic.kind.value,
+        "guarantee": diagnostic.guarantee or None,
         "severity": diagnostic.kind.severity.value,
         "location": _encode_location(diagnostic.location) if diagnostic.location else None,
         "clauses": [clause.sentence for clause in finding.clauses],

@@ -20,8 +20,10 @@ from fencepost.gate.violations.timeline import CancelledCall, format_result
 from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.queue_guarantees import Role
 from fencepost.program.django_connections import django_connection_of
 from fencepost.program.recovery import as_if_already_open
+from fencepost.program.skipped_time import skip_time
 from fencepost.storage.base import ReproducerTools
 from fencepost.storage.parts import Part
 
@@ -62,7 +64,8 @@ class CallWriter:
     """Writes the calls of one program, and records what they print.
 
     ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
-    ``close`` function. For ``generated_in`` and ``recovered_parts``, see ``Target``.
+    ``close`` function. For ``generated_in`` and ``recovered_parts``, see ``Target``. ``has_roles`` says that the model
+    is ``QueueGuarantees``: the check has then reduced each result to what its role says, and waits are long.
 
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
@@ -77,6 +80,7 @@ class CallWriter:
         close_style: CloseStyle,
         generated_in: Callable[[str], Places],
         recovered_parts: Sequence[Part] = (),
+        has_roles: bool = False,
     ) -> None:
         self.check_file = check_file
         self.names = names
@@ -91,6 +95,7 @@ class CallWriter:
         self.undoes_recovery = False
         """Whether the handles that are opened now stand for ones that were open all along; see ``Restarts``."""
         self._is_inferred = is_inferred
+        self._has_roles = has_roles
         self._generated_in = generated_in
         self._close_style = close_style
 
@@ -162,7 +167,7 @@ class CallWriter:
         if call.function in (CLOSE, EXIT):
             return self.close(client) if call.function == CLOSE else []  # an exit needs a tool, so its fault writes it
         if call.function == WAIT:
-            return [f"time.sleep({call.arguments[0]})"]
+            return [self._wait(*call.arguments)]
 
         function = self.check_file.function(call.function)
         values = [Expression(self.names.handle(client)), *map(self._argument, call.arguments)]
@@ -176,14 +181,19 @@ class CallWriter:
                 as_statement(function, values), result, display.label(call.function, "raised"), display
             )
         label = display.label(call.function, "returned")
-        if result is None and function.returns_nothing and not display.is_wrong:
+        is_ignored = self._has_roles and call.function in (Role.PUT, Role.SWEEP)
+        if result is None and (function.returns_nothing or is_ignored) and not display.is_wrong:
             return [as_statement(function, values), *(self.announce(label) if display.prints else [])]
 
-        assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)
+        is_printed = display.prints or display.is_wrong
+        if self._has_roles and is_printed:
+            assignments, expression = self._answer_of_queue(function, values, call.ticket, result)
+        else:
+            assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)
         if self._is_inferred and isinstance(result, list) and _returns_iterator(function):
             expression = f"list({expression})"  # the check consumed it, too
         value = repr(masked(result, self._generated_in(call.function)))
-        if display.prints or display.is_wrong:
+        if is_printed:
             return [*assignments, *self.show(label, expression, value, result_of=call.function)]
         return [with_comment(assignments[0] if assignments else expression, value)]
 
@@ -210,6 +220,21 @@ class CallWriter:
             return [f"{ticket_name} = {expression}"], ticket_name
         result = self.names.variable("result")
         return [f"{result}, {ticket_name} = {expression}"], result
+
+    def _answer_of_queue(
+        self, function: CheckFunction, values: Sequence[object], ticket: Ticket | None, result: object
+    ) -> tuple[list[str], str]:
+        """Like ``_evaluation``. The lines also work if the bug is fixed, and a claim finds nothing."""
+        expression = as_expression(function, values)
+        if ticket is None:
+            return [], expression if result is None else f"bool({expression})"
+        job = self.names.variable("result")
+        return [f"{job}, {self.names.ticket(ticket)} = ({expression}) or (None, None)"], job
+
+    def _wait(self, seconds: float) -> str:
+        if not self._has_roles:
+            return f"time.sleep({seconds})"
+        return f"{skip_time.__name__}({seconds:g}{', on_server=True' if self.dialect.url else ''})"
 
     def _raising(self, line: str, error: Raised, label: str, display: OutcomeDisplay) -> list[str]:
         if display.propagates:

@@ -32,10 +32,15 @@ class Draft:
     """Whether the check has shown that the call which hangs still does so after a day."""
     sleep_s: float = 0
     """How long the program sleeps, where the check only advanced a virtual clock."""
+    skips_time: bool = False
+    """Whether the program sets the clock forward instead."""
     import_roots: frozenset[str] = frozenset()
     """The directories from which the check imported its modules."""
 
     @property
     def repeats_check_exactly(self) -> bool:
-        """Whether each run of the program should show the bug. Restored files lack their times and hard links."""
-        return not (self.depends_on_timing or self.adds_recovery or self.restores_files)
+        """Whether each run of the program should show the bug.
+
+        Restored files lack their times and hard links, and the times of files do not follow a clock that skips.
+        """
+        return not (self.depends_on_timing or self.adds_recovery or self.restores_files or self.skips_time)

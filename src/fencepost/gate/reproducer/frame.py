@@ -41,6 +41,7 @@ from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.forks import in_a_copy
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.recovery import as_if_already_open
+from fencepost.program.skipped_time import control_time, skip_time
 from fencepost.program.sqlalchemy_engines import warm_up_engines
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
@@ -62,6 +63,8 @@ _COMMON_TOOLS = (
     other_threads,
     python,
     as_if_already_open,
+    control_time,
+    skip_time,
 )
 """The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
 
@@ -86,6 +89,7 @@ class Frame:
             close_style=target.close_style,
             generated_in=target.generated_in,
             recovered_parts=target.recovered_parts,
+            has_roles=target.judge is not None,
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup
@@ -96,6 +100,8 @@ class Frame:
         """Return the whole program. Only the body may be asynchronous."""
         start = ["show_effects(EFFECTS)"] if self.has_effects else []
         start.append(ENTER_TEMPORARY_DIRECTORY)
+        if _skips_time(body):
+            start.append(f"{control_time.__name__}()")
         if not self.dialect.url:
             start.append(self.assign_address())
         preparation = [*self._call_of_setup(), *preparation]
@@ -138,7 +144,8 @@ class Frame:
             has_fault=any(isinstance(step, FaultEvent) for step in steps),
             depends_on_timing=depends_on_timing,
             adds_recovery=self.calls.recovers_in_open and not self.calls.can_undo_recovery,
-            sleep_s=sleep_s(steps),
+            sleep_s=0 if _skips_time(lines) else sleep_s(steps),
+            skips_time=_skips_time(lines),
             import_roots=import_roots(self.target),
         )
 
@@ -192,6 +199,10 @@ class Frame:
         if redirection and (late or self.check_file.has_setup):
             return header, ["# Set these again, in case an import has loaded a .env file.", *redirection]
         return header, []
+
+
+def _skips_time(lines: Sequence[str]) -> bool:
+    return skip_time.__name__ in names_in(parse(lines))
 
 
 def _tools_in(values: Iterable[object]) -> list[Tool]:

@@ -36,7 +36,7 @@ from fencepost.gate.violations.timeline import (
     TimelineStep,
     operations_in,
 )
-from fencepost.model.base import WAIT, Raised, Ticket
+from fencepost.model.base import RESTART, WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.clocks import set_clock
 
@@ -120,6 +120,9 @@ class StepWriter:
                     if is_last:
                         lines += ["", *self._expectation()]
                     lines += [*self._fault(step, _sequel(steps[index + 1 :]), remarks, is_last=is_last), ""]
+                case Operation(call) if call == RESTART:
+                    lines += ["", "# Restart.", *self._handles.close_all(), *self._handles.open([0])]
+                    lines += self._handles.close_all()
                 case Operation():
                     lines += self._plain_step(step, remarks, is_last=is_last)
             remarks = []

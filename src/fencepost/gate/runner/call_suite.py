@@ -20,6 +20,10 @@ from fencepost.gate.inference.inferred import InferredModel, with_inferred_model
 from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warnings
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
+from fencepost.gate.queues.measurement import measure
+from fencepost.gate.queues.situations import QueueExploration
+from fencepost.gate.queues.stories import find_witnesses
+from fencepost.gate.queues.survey import TICKETS_STAY, Survey
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Result, Status, Variants
@@ -64,7 +68,8 @@ class CallSuite(Suite):
         self._may_reuse_handles = True
         self._may_use_threads = True
         self._require_working_file(path)
-        self._techniques = {technique.name: technique for technique in techniques_for(self._target)}
+        self._survey = self._survey_queue() if target.judge else None
+        self._techniques = {technique.name: technique for technique in techniques_for(self._target, self._survey)}
 
     def describe(self) -> Ready:
         techniques = self._techniques.values()
@@ -72,11 +77,14 @@ class CallSuite(Suite):
             technique.name: TechniqueInfo(technique.summary, technique.profile.runs_in_chaos)
             for technique in techniques
         }
+        survey = self._survey
         return Ready(
             checks_in_order(techniques, self._target),
             extra_checks=[],
             techniques=infos,
             recovers_in_open=bool(self._target.recovered_parts),
+            guarantees=survey.table(self._target.judge) if survey and self._target.judge else None,
+            survey=survey.encode() if survey else "",
         )
 
     def run(self, check: Check) -> Result:
@@ -161,6 +169,29 @@ class CallSuite(Suite):
             self._explorations = {(): Exploration(self._target)}
             for warning in reduced_coverage_warnings(self._target, model):
                 post(Topic.UNCHECKED, warning)
+
+    def _survey_queue(self) -> Survey:
+        """Measure a queue and tell its stories, unless another runner has, and let the model follow the result."""
+        if self._settings.survey:
+            survey = Survey.decode(self._settings.survey)
+        else:
+            measured = self._run(_measure_queue, Profile(), Check("measure", part="")).result
+            if not measured.output:
+                raise ConfigError(
+                    f"cannot measure the queue: {measured.message}" if measured.finding else measured.message
+                )
+            survey = Survey.decode(measured.output[0])
+            self._follow(survey)
+            if told := self._run(_tell_stories, Profile(), Check("stories", part="")).result.output:
+                survey = Survey.decode(told[0])
+        self._follow(survey)
+        if not survey.habits.tickets_travel:
+            post(Topic.UNCHECKED, f"{self._target.function('claim').line}: {TICKETS_STAY}")
+        return survey
+
+    def _follow(self, survey: Survey) -> None:
+        self._target = survey.applied_to(self._target)
+        self._explorations = {(): QueueExploration(self._target)}
 
     # Variants of the model
 
@@ -272,6 +303,20 @@ class CallSuite(Suite):
 def _open_and_close(context: CheckContext) -> None:
     with context.session:
         pass
+
+
+def _measure_queue(context: CheckContext) -> None:
+    with context.session as session:
+        habits = measure(session)
+    context.output.append(Survey(habits, context.target.recovered_parts).encode())
+
+
+def _tell_stories(context: CheckContext) -> None:
+    judge = context.target.judge
+    assert judge
+    with context.session as session:
+        witnesses = find_witnesses(session, judge)
+    context.output.append(Survey(judge.habits, context.target.recovered_parts, witnesses).encode())
 
 
 def _list_module_state(context: CheckContext) -> None:

@@ -74,6 +74,8 @@ class Runner:
         self.extra_checks = ready.extra_checks
         self.techniques = ready.techniques
         self.recovers_in_open = ready.recovers_in_open
+        self.guarantees = ready.guarantees
+        self.survey = ready.survey
 
     def __enter__(self) -> Self:
         return self

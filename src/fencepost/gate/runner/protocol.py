@@ -16,7 +16,7 @@ import json
 from dataclasses import asdict, dataclass, field
 from typing import Self, TypeVar, get_args
 
-from fencepost.gate.results import Check, JsonObject, Result
+from fencepost.gate.results import Check, GuaranteeTable, JsonObject, Result
 from fencepost.gate.settings import RunSettings
 
 
@@ -42,6 +42,10 @@ class Ready:
     """The techniques by name. Every technique of ``checks`` and ``extra_checks`` is included."""
     recovers_in_open: bool = False
     """If so, each runner must repeat the calls of the baseline, since that is how it chooses its model."""
+    guarantees: GuaranteeTable | None = None
+    """Present if the model is ``QueueGuarantees``."""
+    survey: str = ""
+    """For ``RunSettings.survey``."""
 
     def to_json(self) -> JsonObject:
         return asdict(self)
@@ -49,6 +53,8 @@ class Ready:
     @classmethod
     def from_json(cls, data: JsonObject) -> Self:
         return cls(
+            guarantees=GuaranteeTable(**data["guarantees"]) if data["guarantees"] else None,
+            survey=data["survey"],
             checks=[Check.from_json(check) for check in data["checks"]],
             extra_checks=[Check.from_json(check) for check in data["extra_checks"]],
             techniques={name: TechniqueInfo(**info) for name, info in data["techniques"].items()},

@@ -15,12 +15,16 @@ from fencepost.gate.target.options import (
     OptionReader,
     warn_of_ignored_options,
 )
+from fencepost.gate.target.roles import defined_roles
 from fencepost.gate.target.setup import declared_setup, validate_setup
 from fencepost.gate.target.source import Source, import_error, module_at
 from fencepost.gate.target.syntax import location_of, syntax_tree
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Model
 from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
+from fencepost.model.queue_guarantees import QueueGuarantees
+from fencepost.model.queue_habits import Habits
+from fencepost.model.queue_judge import QueueJudge
 from fencepost.storage.guard.rules import guard
 
 
@@ -59,8 +63,10 @@ def load_target(source: Source, environment: Environment) -> Target:
     is_inferred = "MODEL" not in source.names
     warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
     model = Model() if is_inferred else getattr(module, "MODEL", None)
+    if isinstance(model, QueueGuarantees):
+        model = QueueJudge(options=model, habits=Habits(roles=defined_roles(module)))
     if not isinstance(model, Model):
-        reader.reject("MODEL", "an instance of fencepost.Model, such as LeaseQueue()")
+        reader.reject("MODEL", "QueueGuarantees() or an instance of fencepost.Model")
     target = Target(
         name=name,
         module=module,

@@ -51,6 +51,13 @@ def operations(module: ModuleType) -> list[CheckFunction]:
     return found
 
 
+def unused_functions(module: ModuleType) -> list[CheckFunction]:
+    """Return the public functions that a check file defines, and that neither it nor pytest calls."""
+    used_names = names_read(syntax_tree(module))
+    functions = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
+    return [function for function in functions if function.name not in used_names and not _is_test(function)]
+
+
 def operation_error(function: CheckFunction, reason: str, *, remedy: str = "") -> ConfigError:
     """Return the error for a function that cannot be checked. ``reason`` continues a sentence about the function."""
     message = f"{function.line}: {function.name}() {reason}"

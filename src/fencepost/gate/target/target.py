@@ -14,8 +14,9 @@ from fencepost.gate.target.module_state import ModuleState
 from fencepost.gate.target.options import Options
 from fencepost.gate.target.setup import CompletedSetup
 from fencepost.gate.violations.violation import Clause
-from fencepost.model.base import WAIT, Model
+from fencepost.model.base import WAIT, Call, Model
 from fencepost.model.generated import Places
+from fencepost.model.queue_judge import QueueJudge
 from fencepost.storage.base import Storage
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import Part
@@ -83,9 +84,18 @@ class Target:
         return callable(getattr(self.module, name, None)) and self.function(name).is_coroutine
 
     @property
+    def judge(self) -> QueueJudge | None:
+        """The model, if the check file has asked for ``QueueGuarantees``."""
+        return self.model if isinstance(self.model, QueueJudge) else None
+
+    def client_for(self, call: Call, default: int = 0) -> int:
+        """Return the client that must make a call, or ``default`` if any may."""
+        return self.judge.worker_of(call, default) if self.judge else default
+
+    @property
     def depends_on_time(self) -> bool:
         """Whether time can pass between operations, so that the storage's clock must follow Python's."""
-        return self.is_inferred or hasattr(self.model, WAIT)
+        return self.is_inferred or self.judge is not None or hasattr(self.model, WAIT)
 
     @property
     def observer(self) -> Callable[[str], object] | None:

@@ -151,25 +151,20 @@ def _record_outcome(
     """Record the killed call. Its effect is uncertain, unless it had already returned or was at a hook."""
     failpoint = pause.failpoint
     operation = Operation(scenario.call, INDETERMINATE, trace=pause.trace)
+    # A judge knows no single state, but only those that the results so far leave open.
+    before = trial.states if trial.session.target.judge else {scenario.before}
+    after = {after for state in before for after, _ in steps(trial.model, state, scenario.call)}
     if failpoint is None:
         trial.check(FaultEvent(Killed(statement=None), operation))
         if not isinstance(scenario.call, CancelledCall):  # a cancelled call may end without having done its work
-            _require_effect(trial, scenario)
+            trial.assume(after)
     elif failpoint.text in hooks:
         trial.remark(f"the process is killed at the fault hook {failpoint.text}")
         trial.check(operation)
-        if hooks[failpoint.text]:
-            _require_effect(trial, scenario)
-        else:
-            trial.states = {scenario.before}
+        trial.assume(after if hooks[failpoint.text] else before)
     else:
         statements = [earlier for earlier in passed if earlier.text not in hooks]  # a reproducer counts no hooks
         trial.check(FaultEvent(Killed(statement=len(statements) + 1), operation))
-
-
-def _require_effect(trial: Trial, scenario: Scenario) -> None:
-    """Allow only the states in which the call took effect."""
-    trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
 
 
 def _killed_at_effects(context: CheckContext, scenario: Scenario) -> Iterator[Trial]:

@@ -12,6 +12,7 @@ from fencepost.gate.violations.problems import Problem
 from fencepost.gate.violations.timeline import TimelineStep, operations_in
 from fencepost.model.base import Raised
 from fencepost.model.history import Operation
+from fencepost.model.queue_guarantees import Guarantee
 
 
 class Force(Enum):
@@ -103,6 +104,8 @@ class Violation(Exception):
     layout: Layout | None = None
     history: Sequence[Operation] | None = None
     """The operations with their times, for checking against variants of the model. None if no variant can help."""
+    guarantee: Guarantee | None = None
+    """The guarantee that is broken, if the model is a ``QueueJudge`` and a result is wrong."""
     observation: str = ""
     """The ``repr`` of what ``observe`` returned, if the reproducer should end by showing it."""
     has_untraced_statements: bool = False

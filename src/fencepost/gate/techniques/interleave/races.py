@@ -271,7 +271,7 @@ class Races:
 
     def _race(self, *rivals: Sequence[Call]) -> Race:
         """Return the race with these other actors, whose calls get tickets that no other call has."""
-        return Race(self.scenario, tuple(_with_own_tickets(calls, actor) for actor, calls in enumerate(rivals)))
+        return Race(self.scenario, tuple(with_own_tickets(calls, actor) for actor, calls in enumerate(rivals)))
 
     def _is_possible(self, race: Race) -> bool:
         """An actor cannot use what another one returns, since it may not have returned yet."""
@@ -282,7 +282,7 @@ class Races:
         return race.is_fair(self._model)
 
 
-def _with_own_tickets(calls: Sequence[Call], actor: int) -> Calls:
+def with_own_tickets(calls: Sequence[Call], actor: int) -> Calls:
     first = FIRST_RIVAL_TICKET + actor * MAX_RIVALS
     return tuple(
         call if call.ticket is None else call._replace(ticket=Ticket(first + index)) for index, call in enumerate(calls)

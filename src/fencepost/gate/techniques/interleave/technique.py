@@ -75,7 +75,7 @@ class Interleave(ScenarioTechnique):
             if context.part == SECOND_OPEN:
                 check_second_open(context)
             else:
-                _with_explorer(context, _Stages(context).run)
+                with_explorer(context, _Stages(context).run)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         if rivals := draw_rivals(context.random, context.target.model, scenario):
@@ -88,12 +88,12 @@ def explore_race(context: CheckContext, scenario: Scenario, rivals: Sequence[Cal
     limits = Limits(budget(context, SCHEDULES_PER_SEQUENCE))
     explored = list(context.coverage.explored)
     try:
-        _with_explorer(context, lambda explorer: explorer.explore(race, limits))
+        with_explorer(context, lambda explorer: explorer.explore(race, limits))
     finally:
         context.coverage.explored = explored  # the call may have a fault of its own, so this is no race of the table
 
 
-def _with_explorer(context: CheckContext, explore: Callable[[Explorer], None]) -> None:
+def with_explorer(context: CheckContext, explore: Callable[[Explorer], None]) -> None:
     """Explore with threads, and start over with processes if threads turn out to behave differently."""
     if context.may_use_threads:
         with contextlib.suppress(ThreadsDiffer):

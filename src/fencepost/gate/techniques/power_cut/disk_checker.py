@@ -2,7 +2,7 @@
 
 import math
 import stat
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from typing import Any
@@ -82,7 +82,7 @@ class DiskChecker:
         self._states = self._states_by_count()
         self._subsets = IndependentSubsets(self._model, run.operations)
         self._integrity = IntegrityChecker()
-        self._allowed: dict[tuple[float, int], list[Any]] = {}
+        self._fitting: dict[tuple[int, float, int], bool] = {}
         self._observations: dict[tuple[int, int, Probes], object] = {}
         self._correct_after_wait: set[tuple[int, int, Probes]] = set()
         self._probes = [self._choose_probes(returned) for returned in range(len(run.operations) + 1)]
@@ -95,7 +95,7 @@ class DiskChecker:
         """
         observation = self._observe(outage)
         counts = [count for count in self._states if count <= outage.point.started]
-        matches = [count for count in counts if observation in self._allowed_after(count, outage.point.returned)]
+        matches = [count for count in counts if self._fits_after(observation, count, outage.point.returned)]
         if outage.loses_names and max(matches, default=-1) < required:
             matches = sorted({*matches, *self._counts_in_another_order(observation, outage.point)})
         return matches if matches and self._is_correct_after_wait(outage) else []
@@ -147,7 +147,7 @@ class DiskChecker:
         return [
             subset.prefix
             for subset in self._subsets.after(point.started)
-            if any(observation in self._session.observer.allowed_in(state, probes) for state in subset.states)
+            if self._fits(observation, subset.states, probes)
         ]
 
     def _choose_probes(self, returned: int) -> Probes:
@@ -163,13 +163,14 @@ class DiskChecker:
         issued = {operation.call.ticket for operation in self._run.operations[:returned]}
         return {ticket: value for ticket, value in self._run.tickets.items() if ticket in issued}
 
-    def _allowed_after(self, count: float, returned: int) -> list[Any]:
-        if (count, returned) not in self._allowed:
-            states = self._states_after(count, returned)
-            observer = self._session.observer
-            probes = self._probes[returned]
-            self._allowed[count, returned] = [view for state in states for view in observer.allowed_in(state, probes)]
-        return self._allowed[count, returned]
+    def _fits_after(self, observation: object, count: float, returned: int) -> bool:
+        key = (id(observation), count, returned)  # an observation need not be hashable, and is cached until the end
+        if key not in self._fitting:
+            self._fitting[key] = self._fits(observation, self._states_after(count, returned), self._probes[returned])
+        return self._fitting[key]
+
+    def _fits(self, observation: object, states: Collection[Any], probes: Probes) -> bool:
+        return not isinstance(observation, _Unreadable) and self._session.observer.fits(observation, states, probes)
 
     # What the target sees
 
@@ -232,9 +233,10 @@ class DiskChecker:
     ) -> Violation | None:
         trial = self._start_trial(outage, steps)
         counts = [count for count in self._states if required <= count <= outage.point.started]
-        trial.states = {state for count in counts for state in self._states_after(count, outage.point.returned)}
+        states = {state for count in counts for state in self._states_after(count, outage.point.returned)}
         if in_any_order and outage.loses_names:
-            trial.states.update(*(subset.states for subset in self._subsets.after(outage.point.started)))
+            states.update(*(subset.states for subset in self._subsets.after(outage.point.started)))
+        trial.assume(states)
         try:
             if self._session.target.observer:
                 self._session.clients.open()  # ``observe`` does not run the recovery

@@ -57,7 +57,7 @@ def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = Fal
         operations = []
         times = [session.clock.now()]
         for call in filter(session.call_log.has_tickets_for, calls):
-            operations.append(session.invoker.call(call))
+            operations.append(session.invoker.call(call, session.target.client_for(call)))
             times.append(session.clock.now())
             pipe.send(Message.CALL_RETURNED)
         epilogue = [_trace(CLOSE, session.clients.close, pipe)]

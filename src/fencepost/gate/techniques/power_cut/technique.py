@@ -12,7 +12,6 @@ has written everything before each call, as it normally has for data that is a m
 """
 
 import contextlib
-import itertools
 import math
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -38,7 +37,7 @@ from fencepost.gate.techniques.power_cut.outages import (
 from fencepost.gate.techniques.power_cut.simulator import SimulatedDisk
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call
-from fencepost.model.explore import Scenario, random_writes
+from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_CALLS = 10
@@ -67,7 +66,7 @@ class PowerLoss(ScenarioTechnique):
     def run(self, context: CheckContext) -> None:
         require_strace(context.target.storage)
         with context.session as session:
-            calls = list(itertools.islice(random_writes(context.target.model.large, context.random.choice), MAX_CALLS))
+            calls = context.exploration.writes(context.random, MAX_CALLS)
             _check(context, record_calls(session, calls, reopens=True), first_call=0)
             if context.target.options.power_cut is PowerCut.DURABLE:  # each operation must keep that promise
                 for others in _calls_of_other_writers(context, calls):

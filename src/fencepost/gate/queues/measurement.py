@@ -1,0 +1,302 @@
+"""Measures the habits of a queue, by experiments with one job. Time is simulated, so even a month passes at once.
+
+A measurement must not excuse the bug that it runs into. So a lease below ``MIN_LEASE_S`` counts as that long, and a job
+that never comes back has no limit of one attempt, but is lost. The stories then report both.
+"""
+
+import math
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.snapshots import Snapshot
+from fencepost.gate.inference.imprints import digests_of
+from fencepost.gate.target.operations import operation_error
+from fencepost.gate.target.roles import how_to_write
+from fencepost.gate.violations.timeline import format_result
+from fencepost.model.base import RESTART, WAIT, Call, Raised, Ticket
+from fencepost.model.queue_guarantees import Role
+from fencepost.model.queue_habits import DAY_S, POLL, SWEEP, UNLIMITED, Calls, Habits, wait
+from fencepost.model.queue_judge import JOB_NAMES, SURE_SHARE, QueueJudge
+from fencepost.storage.parts import Part
+
+JOB = JOB_NAMES[0]
+FIRST = Ticket(1)
+MIN_LEASE_S = 0.5
+LONGEST_S = 30 * DAY_S
+MIN_LONG_WAIT_S = 60  # the lock of a sweeper, for example, may outlast a short lease
+COVERED_BACKOFFS = 6  # later ones can take days
+WAITS_PER_LIFE = 8  # a story and its drain must end before the job expires
+PRECISION = 1.03
+ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
+
+
+def measure(session: Session) -> Habits:
+    """Return the habits of the queue, and set the ``recovered_parts`` of the session's target.
+
+    Raise ``ConfigError`` if not even a put and a claim work.
+    """
+    assert session.target.judge
+    return _Laboratory(session, session.target.judge).measure()
+
+
+class _Experiment:
+    """Sequential calls on a new storage."""
+
+    def __init__(self, session: Session, judge: QueueJudge) -> None:
+        session.go_to(None)
+        self.tickets: list[Ticket] = []
+        self._session = session
+        self._judge = judge
+
+    def call(self, call: Call) -> object:
+        operation = self._session.invoker.call(call, self._judge.worker_of(call))
+        self._session.call_log.completed.append(operation)  # for the report, if a later call hangs
+        return operation.result
+
+    def follow(self, calls: Iterable[Call]) -> "_Experiment":
+        for call in calls:
+            self.call(call)
+        return self
+
+    def claim(self) -> object:
+        """Return the job that the next worker gets, or None."""
+        ticket = Ticket(len(self.tickets) + 1)
+        result = self.call(Call(Role.CLAIM.value, ticket=ticket))
+        if result is None or isinstance(result, Raised):
+            return None
+        self.tickets.append(ticket)
+        return result
+
+    def present(self, role: Role, index: int = -1) -> bool:
+        """Call a role with one of the tickets, and return False if that is refused."""
+        result = self.call(Call(role.value, (self.tickets[index],)))
+        return result is not False and not isinstance(result, Raised)
+
+    def seconds_until_claimed(self, chores: Calls, first_s: float = 1) -> float | None:
+        """Claim after longer and longer waits. Return how long it has taken to get the job, or None if nothing helps."""
+        if self.follow(chores).claim():
+            return 0
+        total_s = 0.0
+        while total_s < LONGEST_S:
+            step_s = total_s or first_s
+            total_s += step_s
+            if self.follow([wait(step_s), *chores]).claim():
+                return total_s
+        return None
+
+
+class _Laboratory:
+    """Each step adds to ``_habits``, and may rely on the earlier ones."""
+
+    def __init__(self, session: Session, judge: QueueJudge) -> None:
+        self._session = session
+        self._options = judge.options
+        self._habits = replace(judge.habits, chores=(SWEEP,) if Role.SWEEP in judge.habits.roles else ())
+
+    def measure(self) -> Habits:
+        self._measure_first_claim()
+        self._measure_restart()
+        self._measure_life()
+        self._measure_attempts()
+        self._measure_lease()
+        self._measure_backoff()
+        self._measure_tickets()
+        return self._habits
+
+    def _learn(self, **habits: object) -> None:
+        self._habits = replace(self._habits, **habits)  # type: ignore[arg-type]
+
+    def _empty(self) -> _Experiment:
+        return _Experiment(self._session, QueueJudge(habits=self._habits))
+
+    def _waiting(self) -> _Experiment:
+        return self._empty().follow([Call(Role.PUT.value, (JOB,)), *self._habits.after_put])
+
+    def _held(self) -> _Experiment:
+        experiment = self._waiting()
+        if not experiment.claim():
+            raise self._mistake(Role.CLAIM, "finds a job that was just put only sometimes")
+        return experiment
+
+    def _failed(self) -> _Experiment:
+        experiment = self._held()
+        experiment.present(Role.NACK)
+        return experiment
+
+    def _mistake(self, role: Role, reason: str) -> ConfigError:
+        return operation_error(self._session.target.function(role.value), reason, remedy=how_to_write(role))
+
+    # The steps
+
+    def _measure_first_claim(self) -> None:
+        experiment = self._empty()
+        on_empty = experiment.call(POLL)
+        if on_empty is not None and not isinstance(on_empty, Raised):
+            raise self._mistake(Role.CLAIM, f"returns the job {on_empty!r} from an empty queue")
+        self._learn(empty_error=on_empty.error if on_empty else "")
+
+        experiment = self._empty()
+        if isinstance(result := experiment.call(Call(Role.PUT.value, (JOB,))), Raised):
+            raise self._mistake(Role.PUT, format_result(result))
+        result = experiment.call(Call(Role.CLAIM.value, ticket=FIRST))
+        if result is None or isinstance(result, Raised):  # a new job may be scheduled, like a retry
+            delay_s = experiment.seconds_until_claimed(self._habits.chores)
+            if delay_s is None:
+                outcome = format_result(result) if result else "returns nothing"
+                raise self._mistake(Role.CLAIM, f"{outcome} after put({JOB!r})")
+            self._learn(after_put=(*([wait(delay_s)] if delay_s else []), *self._habits.chores))
+            result = self._waiting().claim()
+        if result != JOB:
+            reason = f"returns the job {result!r} after put({JOB!r}), but must return the string that was put"
+            raise self._mistake(Role.CLAIM, reason)
+
+    def _measure_restart(self) -> None:
+        """See what a new process does with a job that was running, as in ``UPDATE jobs SET state = 'new'``."""
+        self._waiting()
+        always = self._changed_by_open()
+        self._held()
+        if recovered := sorted(self._changed_by_open() - always):
+            self._session.target.recovered_parts = recovered
+            self._learn(has_one_process=True, restart_ends_leases=True)
+        elif self._held().follow([RESTART]).claim() and not self._held().claim():  # the lease is a lock of its process
+            self._learn(restart_ends_leases=True)
+
+    def _changed_by_open(self) -> set[Part]:
+        before = self._session.snapshots.take_within_trial()
+        self._session.clients.restart()
+        old, new = self._digests(before), self._digests(self._session.snapshots.take_within_trial())
+        return {part for part in old.keys() | new.keys() if old.get(part) != new.get(part)}
+
+    def _digests(self, snapshot: Snapshot) -> dict[Part, object]:
+        return dict(digests_of(self._session.storage.logical_content(snapshot.content)))
+
+    def _measure_life(self) -> None:
+        def is_alive(seconds: float) -> bool:
+            return bool(self._waiting().follow([wait(seconds), *self._habits.chores]).claim())
+
+        if not is_alive(LONGEST_S):
+            self._learn(life_s=_boundary(is_alive, MIN_LEASE_S, LONGEST_S))
+
+    def _measure_attempts(self) -> None:
+        """Also choose the long wait, and find the calls that bring a job back."""
+        crashes = self._delays(self._held())
+        if not crashes:  # many queues look for abandoned jobs only when a process starts
+            chores = self._habits.chores
+            self._learn(chores=(*chores, RESTART))
+            if not (crashes := self._delays(self._held())):
+                self._learn(chores=chores)
+        has_nack = Role.NACK in self._habits.roles
+        failures = self._delays(self._held(), ending=Role.NACK) if has_nack else []
+        self._learn(
+            crash_attempts=len(crashes) + 1,
+            failure_attempts=len(failures) + 1 if has_nack else UNLIMITED,
+            crash_wait_s=2 * max([1, *crashes]),
+        )
+
+        covered = max(COVERED_BACKOFFS, self._options.attempts or 0)
+        delays = [*crashes[:covered], *failures[:covered]]
+        limit_s = min(DAY_S, (self._habits.life_s or math.inf) / WAITS_PER_LIFE)
+        long_s = min(max([MIN_LONG_WAIT_S, *(2 * delay for delay in delays)]), limit_s)
+        long_s = math.ceil(max([long_s, *crashes[:1], *failures[:1]]))
+        too_long = [index for each in (crashes, failures) for index, delay in enumerate(each) if delay > long_s]
+        self._learn(long_s=long_s, covered_attempts=min([covered, *too_long]) + 1)
+        if crashes:
+            self._learn(after_crash=self._recipe(self._held, needs_time=self._has_timed_lease))
+        if failures:
+            self._learn(after_nack=self._recipe(self._failed, needs_time=False))
+
+    @property
+    def _has_timed_lease(self) -> bool:
+        return not (self._habits.restart_ends_leases and self._habits.sweeps_in_open)
+
+    def _delays(self, experiment: _Experiment, ending: Role | None = None) -> list[float]:
+        """Return about how long the job takes to come back after each attempt. Without an ending, each one crashes."""
+        delays: list[float] = []
+        while len(delays) + 1 < max(UNLIMITED, self._options.attempts or 0):
+            if ending:
+                experiment.present(ending)
+            first_s = max(1, delays[-1] / 2) if delays else 1
+            seconds = experiment.seconds_until_claimed(self._habits.chores, first_s)
+            if seconds is None:
+                break
+            delays.append(seconds)
+        return delays
+
+    def _recipe(self, start: Callable[[], _Experiment], *, needs_time: bool) -> Calls | None:
+        """Return the simplest calls after which the job can be claimed."""
+        for recipe in dict.fromkeys(self._recipes()):
+            if (recipe[:1] and recipe[0].function == WAIT) or not needs_time:
+                if start().follow(recipe).claim():
+                    return recipe
+        return None
+
+    def _recipes(self) -> Iterator[Calls]:
+        pause = wait(self._habits.long_s)
+        chores = self._habits.chores
+        yield from [(), chores, (pause,), (pause, *chores), (POLL,), (pause, POLL)]
+        # A backoff may follow, or the first sweep may only mark the job.
+        yield from [(pause, *chores, pause), (pause, POLL, pause), (pause, *chores) * 2, (pause, *chores) * 3]
+        yield (pause, *chores, POLL) * 3
+
+    def _measure_lease(self) -> None:
+        if self._habits.after_crash is None or not self._has_timed_lease:
+            return
+        pause, *rest = self._habits.after_crash  # only the first wait is shortened, so that a backoff does not count
+        too_long_s = pause.arguments[0]
+
+        def is_kept(seconds: float, start: Callable[[], _Experiment] = self._held) -> bool:
+            return not start().follow([wait(seconds), *rest]).claim()
+
+        def is_accepted(seconds: float) -> bool:
+            sweeps = [call for call in self._habits.chores if call != RESTART]
+            return self._held().follow([wait(seconds), *sweeps]).present(Role.ACK)
+
+        lease_s = _boundary(is_kept, MIN_LEASE_S, too_long_s)
+        if not is_accepted(SURE_SHARE * lease_s) and is_accepted(0):  # then it was a lease and a backoff
+            lease_s = _boundary(is_accepted, MIN_LEASE_S, lease_s)
+        self._learn(lease_s=lease_s)
+
+        def extended() -> _Experiment:
+            experiment = self._held()
+            experiment.present(Role.EXTEND)
+            return experiment
+
+        if Role.EXTEND in self._habits.roles and not is_kept(SURE_SHARE * lease_s, extended):
+            self._learn(extension_s=_boundary(lambda seconds: is_kept(seconds, extended), MIN_LEASE_S, lease_s))
+
+    def _measure_backoff(self) -> None:
+        """The result is only printed."""
+        recipe = self._habits.after_nack or ()
+        if recipe and recipe[0].function == WAIT:
+            pause, *rest = recipe
+
+            def is_kept(seconds: float) -> bool:
+                return not self._failed().follow([wait(seconds), *rest]).claim()
+
+            self._learn(backoff_s=_boundary(is_kept, ROUND_STEPS_S[-1], pause.arguments[0]))
+
+    def _measure_tickets(self) -> None:
+        """A ticket does not travel if it holds a connection, or if each handle makes up the name of a worker."""
+        snapshots = self._session.snapshots
+
+        def outcome_of_ack(*, on_new_handle: bool) -> tuple[bool, object]:
+            experiment = self._held()
+            if on_new_handle:
+                snapshots.restore(snapshots.take_within_trial())
+            return experiment.present(Role.ACK), experiment.follow(self._habits.after_crash or ()).claim()
+
+        self._learn(tickets_travel=outcome_of_ack(on_new_handle=True) == outcome_of_ack(on_new_handle=False))
+
+
+def _boundary(holds: Callable[[float], bool], low_s: float, high_s: float) -> float:
+    """Return the roundest number of seconds at which a condition stops holding, such as 60 for 59.4 to 60.9."""
+    while high_s > PRECISION * low_s:
+        middle_s = math.sqrt(low_s * high_s)
+        if holds(middle_s):
+            low_s = middle_s
+        else:
+            high_s = middle_s
+    multiples = [round(math.floor(high_s * 1.005 / step_s) * step_s, 2) for step_s in ROUND_STEPS_S]
+    return next((seconds for seconds in multiples if seconds >= low_s), multiples[-1])
