@@ -1,14 +1,24 @@
-"""Keeps the clock of a Redis server in step with Python's, so that keys expire when the code under test expects it."""
+"""Keeps the clock of a Redis server in step with Python's, so that keys expire when the code under test expects it.
 
+Before each packet, the server's clock restarts from Python's frozen time. It has to run, or no blocking command would
+time out. So it also steps back, by the real time since the last packet, and code that reads it with ``TIME`` must not
+see that. Such a packet gets a millisecond of its own, in which the clock stands still. Later packets come after it.
+"""
+
+import contextlib
 import functools
+import mmap
 import re
 import select
+import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
+from fencepost.drivers.resp import RedisCommand
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.connection import AdminConnection
+from fencepost.storage.redis.timeouts import timeout_index
 from fencepost.storage.time.clock import VirtualClock
 from fencepost.storage.time.server_clock import ServerClock
 
@@ -17,6 +27,10 @@ STEP_S = 0.5  # a shorter step of Python's clock is not worth waiting for
 CATCH_UP_TIMEOUT_S = 10
 EXTRAPOLATION_S = 0.0011
 """For up to a millisecond after it has read the time, the server adds that of a monotonic clock."""
+RESPONSE_TIMEOUT_S = 0.1  # a paused server does not respond; the clock then runs again without the response
+
+_TIME_IN_SCRIPT = re.compile(rb"""call\s*\(\s*['"]time['"]""", re.IGNORECASE)  # as in redis.call('TIME')
+_SCRIPTS_BY_NAME = (b"EVALSHA", b"EVALSHA_RO", b"FCALL", b"FCALL_RO")
 
 
 class ClockSync:
@@ -28,6 +42,51 @@ class ClockSync:
         self._server_clock = server_clock
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
         self._frozen_at = 0.0  # Python's time when this process last froze the server's clock
+        self._steps_back = python_clock.steps_back
+        # All forks share these two. The first is the millisecond after the last reading, on Python's clock.
+        self._earliest_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
+        self._has_script_with_time = mmap.mmap(-1, 1)
+
+    def rewind(self, *, forgets_scripts: bool) -> None:
+        """Like ``sync``, but a new trial begins, so the time may be earlier than one that the code has read."""
+        self._earliest_ms[0] = 0
+        self._steps_back = self._python_clock.steps_back
+        if forgets_scripts:
+            self._has_script_with_time[0] = False
+        self.sync()
+
+    def prepare(self, commands: Sequence[RedisCommand] = ()) -> None:
+        """Move Python's clock past the last reading of the server's, and note whether these commands read it again."""
+        if self._server_clock is None or not self._python_clock.is_frozen:
+            return
+        if any(map(_has_script_with_time, commands)):
+            self._has_script_with_time[0] = True
+        if self._is_running:
+            return
+        if self._steps_back != self._python_clock.steps_back:  # the server must follow a deliberate step back
+            self._steps_back = self._python_clock.steps_back
+            self._earliest_ms[0] = 0
+        while _now_ms() < self._earliest_ms[0]:  # a tie in the rounding can take a second step
+            self._python_clock.advance((self._earliest_ms[0] - _now_ms()) / 1000)
+        if self._reads_time(commands):
+            self._earliest_ms[0] = _now_ms() + 1
+
+    @contextlib.contextmanager
+    def sending(self, connection: socket.socket, commands: Sequence[RedisCommand]) -> Iterator[None]:
+        """Set the server's clock for commands that are sent within the context. Call ``prepare`` first."""
+        self.sync()
+        if self._server_clock is None or not self._python_clock.is_frozen or not self._reads_time(commands):
+            yield
+        elif self._is_running or any(timeout_index(command) is not None for command in commands):
+            _wait_for_new_reading()
+            yield
+        else:
+            _freeze(self._server_clock)
+            try:
+                yield
+                select.select([connection], [], [], RESPONSE_TIMEOUT_S)
+            finally:
+                self._server_clock.run()  # another thread may be waiting for a timeout
 
     def sync(self) -> None:
         """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
@@ -35,8 +94,7 @@ class ClockSync:
             if self._detect_jump():
                 self._require_no_expiring_keys()
         elif self._python_clock.is_frozen:
-            server_clock = self._server_clock
-            self._set(lambda: server_clock.run_since(self._python_clock.real_ns()))
+            self._set(self._server_clock.run)
 
     def freeze(self) -> None:
         """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
@@ -49,6 +107,18 @@ class ClockSync:
             self._frozen_at = self._python_clock.now()
         else:
             self.sync()
+
+    @property
+    def _is_running(self) -> bool:
+        """Whether Python's clock runs, as it does while several processes make calls at once."""
+        return self._python_clock.running_offset_ns() is not None
+
+    def _reads_time(self, commands: Sequence[RedisCommand]) -> bool:
+        """Return whether the commands may read the time. Once one script does, any that is called by name may."""
+        names = {command[0].upper() for command in commands}
+        if self._has_script_with_time[0] and not names.isdisjoint(_SCRIPTS_BY_NAME):
+            return True
+        return b"TIME" in names or any(map(_has_script_with_time, commands))
 
     def _set(self, set_clock: Callable[[], None]) -> None:
         set_clock()
@@ -91,4 +161,20 @@ class ClockSync:
 def _freeze(server_clock: ServerClock) -> None:
     """Make the server see the same millisecond in each command from now on."""
     if server_clock.freeze_at_millisecond():
-        select.select([], [], [], EXTRAPOLATION_S)  # `time.sleep` would advance Python's clock
+        _wait_for_new_reading()
+
+
+def _wait_for_new_reading() -> None:
+    """Wait until the server no longer extrapolates a time that it has read before its clock was set."""
+    select.select([], [], [], EXTRAPOLATION_S)  # `time.sleep` would advance Python's clock
+
+
+def _now_ms() -> int:
+    """Return Python's time, rounded as ``_freeze`` rounds it."""
+    return round(time.time_ns(), -6) // 10**6
+
+
+def _has_script_with_time(command: RedisCommand) -> bool:
+    """Return whether a command contains the source of a script that calls ``TIME``."""
+    has_source = command[0].upper() in (b"EVAL", b"EVAL_RO", b"SCRIPT", b"FUNCTION")
+    return has_source and any(map(_TIME_IN_SCRIPT.search, command))

@@ -6,7 +6,7 @@ import mmap
 import socket
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
@@ -31,8 +31,10 @@ class WatchedServer:
     endpoint: Endpoint
     confine: Callable[[socket.socket, bytes], bytes]
     """Receives each packet before it is sent. Returns the data to send in its place, or raises ``ConfigError``."""
-    sync_clock: Callable[[], None] = lambda: None
-    """Runs after each failpoint, just before the commands are sent."""
+    prepare_clock: Callable[[list[RedisCommand]], None] = lambda _: None
+    """Runs after each failpoint, whoever then sends the commands."""
+    set_clock: Callable[[socket.socket, list[RedisCommand]], AbstractContextManager[None]] = lambda *_: nullcontext()
+    """Returns the context in which the interceptor sends the commands."""
 
 
 PacketSender = Callable[[socket.socket, bytes, Callable[[], None]], bool]
@@ -112,16 +114,18 @@ class RedisInterceptor(Interceptor):
         data = server.confine(packet.connection, packet.data)
         commands = data_commands(data)
         self._last_packet_has_commands = bool(commands)
-        if self.sender is not None and self.sender(packet.connection, data, functools.partial(_announce, commands)):
+        announce_commands = functools.partial(_announce, server, commands)
+        if self.sender is not None and self.sender(packet.connection, data, announce_commands):
             return True
         if commands:
-            _announce(commands)
+            announce_commands()
             if any(timeout_index(command) is not None for command in commands):
                 report_blocked()
-            server.sync_clock()
-            data = with_short_timeouts(data)
+            with server.set_clock(packet.connection, commands):
+                send_unintercepted(packet.connection, with_short_timeouts(data))
+        else:
+            send_unintercepted(packet.connection, data)
 
-        send_unintercepted(packet.connection, data)
         if self._discards_result:
             discard_result(packet.connection)
         _report_to_profiler(packet)
@@ -133,10 +137,11 @@ def send_unintercepted(connection: socket.socket, data: bytes) -> None:
     send_all(connection, data, _socket.socket.send)  # both patch `socket.socket`; this is its base class in C
 
 
-def _announce(commands: list[RedisCommand]) -> None:
+def _announce(server: WatchedServer, commands: list[RedisCommand]) -> None:
     announce(Failpoint(FailpointKind.REQUEST, describe_commands(commands)))
     for command in commands:
         record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="backslashreplace") for word in command)))
+    server.prepare_clock(commands)
 
 
 def describe_commands(commands: list[RedisCommand]) -> str:

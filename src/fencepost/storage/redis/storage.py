@@ -116,6 +116,7 @@ class Redis(ServerStorage[RedisSnapshot]):
     def snapshot(self, directory: Path) -> RedisSnapshot:
         """Dump the keys of the borrowed database, or of all databases of Fencepost's own server."""
         server = self._server
+        self._clock_sync.prepare()  # or the snapshot's time could be earlier than one that is stored in its keys
         self._clock_sync.sync()
         other_databases = []
         if self.is_ours:
@@ -128,7 +129,7 @@ class Redis(ServerStorage[RedisSnapshot]):
         if self._acquired is None:
             self._acquire(directory)
         server = self._server
-        self._clock_sync.sync()  # first, or keys would expire as they are written
+        self._clock_sync.rewind(forgets_scripts=self._forgets_scripts)  # first, or restored keys would expire at once
         server.flush()
         commands = restore_commands(snapshot or self._initial_state, int(server.url.database))
         if self._forgets_scripts:
@@ -318,7 +319,9 @@ class Redis(ServerStorage[RedisSnapshot]):
             self._resources.callback(server.admin.close)
         self._acquired = server
         self._clock_sync = ClockSync(server.url, self._instruments.clock, server.clock)
-        self._interceptor.server = WatchedServer(server.url.endpoint, server.confine, self._clock_sync.sync)
+        self._interceptor.server = WatchedServer(
+            server.url.endpoint, server.confine, self._clock_sync.prepare, self._clock_sync.sending
+        )
         guard.use(server.url, owns_server=self.is_ours)
 
     def _start_server(self, directory: Path) -> OwnRedisServer:

@@ -90,8 +90,11 @@ class VirtualClock(Interceptor):
         A check file with a ``wait`` function ages its stored data itself. The storage's clock must then leave those
         waits out, or they would count twice.
         """
+        self.steps_back = 0
+        """How often ``advance`` has set the clock back, which is a fault that a check injects."""
         self._time_machine = import_time_machine()  # here, so that forked processes need not import it again
         self._traveller: Any = None  # time_machine's handle on the frozen time; its class depends on the version
+        self._running_since_ns: int | None = None  # the argument of ``run_since``
         self._before_advance: Callable[[], None] | None = None
         self._real_sleep = time.sleep
         self._thread = _ThreadState()
@@ -124,6 +127,7 @@ class VirtualClock(Interceptor):
         with (
             self._time_machine.travel(START, tick=False) as traveller,
             patched(self, "_traveller", traveller),
+            patched(self, "_running_since_ns", None),
             patched(self, "_calls", RunningCalls()),
         ):
             Library("time-machine", "time_machine").require(traveller, "time_ns")  # see ``run_since``
@@ -153,6 +157,8 @@ class VirtualClock(Interceptor):
         """Let time pass on the frozen clock."""
         if self._before_advance is not None:
             self._before_advance()
+        if seconds < 0:
+            self.steps_back += 1
         self._traveller.shift(seconds)
 
     def advance_monotonic(self, seconds: float) -> None:
@@ -190,6 +196,13 @@ class VirtualClock(Interceptor):
         # time_machine's own `tick=True` starts at the first reading, which is different in each process. So override
         # the method that all of its clocks read. The override ends with the traveller.
         patch_permanently(traveller, "time_ns", running_ns)
+        self._running_since_ns = real_ns
+
+    def running_offset_ns(self) -> int | None:
+        """Return exactly how far the clock is ahead of the real time, or None unless ``run_since`` has started it."""
+        if self._running_since_ns is None:
+            return None
+        return int(type(self._traveller).time_ns(self._traveller)) - self._running_since_ns
 
     def skipping_sleeps(
         self, longest_s: float, *, is_operation: bool = True, on_endless_wait: Callable[[], object] | None = None

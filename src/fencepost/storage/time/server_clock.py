@@ -41,6 +41,14 @@ class ServerClock:
         # libfaketime reads a float and truncates it. The trailing half microsecond keeps it from losing a whole one.
         self._write(f"{seconds}.{microseconds:06}5")
 
+    def run(self) -> None:
+        """Let the clock run from Python's time. If Python's clock runs too, a repeated call changes nothing."""
+        offset_ns = self._python_clock.running_offset_ns()
+        if offset_ns is None:
+            self.run_since(self._python_clock.real_ns())
+        else:  # reading both clocks would add the delay between the two readings
+            self.shift(offset_ns / 1e9 - self._python_clock.storage_lag_s)
+
     def run_since(self, real_ns: int) -> None:
         """Let the clock run as if it had been started from Python's time at the real time ``real_ns``."""
         self.shift((self._target_ns() - real_ns) / 1e9)
