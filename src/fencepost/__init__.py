@@ -41,6 +41,7 @@ if TYPE_CHECKING:
         while_written,
     )
     from fencepost.gate.runner.confirm_bug import confirm_bug
+    from fencepost.gate.runner.temporary_server import temporary_server
     from fencepost.races.postgres import postgres
     from fencepost.races.public import RaceFound, RaceWarning, race
     from fencepost.races.reports import Report
@@ -59,6 +60,7 @@ _LAZY = {
     "postgres": "fencepost.races.postgres",
     "race": "fencepost.races.public",
     "sqlite": "fencepost.races.sqlite",
+    "temporary_server": "fencepost.gate.runner.temporary_server",
 }
 """The module of each name that is imported when it is first used."""
 _TOOLS = "fencepost.gate.reproducer.public_tools"
@@ -109,6 +111,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "killed",
     "meanwhile",
     "python",
+    "temporary_server",
     "while_read",
     "while_written",
 ]

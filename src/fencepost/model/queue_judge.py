@@ -62,17 +62,20 @@ ASSUMED_LEASE_S = 30  # for a queue that never takes a job back
 
 
 class AnyAnswer(Wildcard):
-    """Stands for any exception, or for any job. A report does not list it among the expected results."""
+    """Stands for many results. A report does not list it among the expected ones."""
+
+
+@dataclass(frozen=True, eq=False)
+class _UnknownJob(AnyAnswer):
+    known: tuple[str, ...]
 
     __hash__ = Wildcard.__hash__
 
     def __eq__(self, other: object) -> bool:
-        is_error = isinstance(other, Raised)
-        return is_error if self.type_name == "error" else other is not None and not is_error
+        return other is not None and not isinstance(other, Raised) and other not in self.known
 
 
-ANY_ERROR = AnyAnswer("error")
-ANY_JOB = AnyAnswer("job")
+ANY_ERROR = AnyAnswer(Raised.__name__)
 ACCEPTANCES = (True, None)
 REFUSALS = (False, ANY_ERROR)
 DENIALS = (*REFUSALS, None)
@@ -352,7 +355,7 @@ class QueueJudge(Model):
             yield _Outcome(_with(state, self._claimed(job, ticket)), job.name, self._broken_by_handing_out(job))
         for result in self._no_job:
             yield _Outcome(state, result, self._broken_by_finding_nothing(state))
-        yield _Outcome(state, ANY_JOB, (ONLY_WHAT_WAS_PUT,))
+        yield _Outcome(state, _UnknownJob("job", tuple(job.name for job in state)), (ONLY_WHAT_WAS_PUT,))
 
     def _claimed(self, job: Job, ticket: Ticket) -> Job:
         is_promising = job.status is not Status.UNDEFINED and job.life_s > 0

@@ -119,6 +119,10 @@ class Storage(Protocol[SnapshotT]):
         Unlike the initial state, it lacks what the import stored. Call this in a new fork, instead of ``restore``.
         """
 
+    def clock_file(self) -> Path | None:
+        """Return the file from which a server reads the time, or None if there is no clock that can be set that way."""
+        return None
+
     def logical_content(self, snapshot: SnapshotT) -> LogicalContent:
         """Return all that a snapshot stores, except for the times of files and the physical layout."""
 

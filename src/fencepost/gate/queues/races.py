@@ -1,8 +1,8 @@
 """The races of a queue. The roles tell which calls compete for a job, so the likeliest races come first.
 
 In each situation, a call that has work to do races with each other such call, and with a worker that takes the job over.
-All of these races are explored with one preemption. Within a budget, the calls that should have nothing to do follow,
-and then more preemptions.
+The calls that should have nothing to do follow. Each race is explored with one preemption, as far as the budget goes, and
+what remains of that goes to more preemptions.
 """
 
 from collections.abc import Iterator, Sequence
@@ -13,7 +13,7 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.queues.situations import PUT_A, PUT_B, T1, T2, Situation, claim, present, scenario_of, situations
 from fencepost.gate.results import Priority
-from fencepost.gate.stats import TOTAL
+from fencepost.gate.stats import TOTAL, Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.techniques.interleave import technique as interleave
@@ -29,9 +29,9 @@ from fencepost.model.queue_judge import QueueJudge
 
 ROLES_BY_PRIORITY = (Role.CLAIM, Role.SWEEP, Role.NACK, Role.ACK, Role.EXTEND, Role.PUT)
 
-# These hold at an effort of 1, for each role.
-SCHEDULES_OF_IDLE_RIVALS = 60
-SCHEDULES_IN_DEPTH = 60
+SCHEDULES_PER_ROLE = 120
+"""At an effort of 1, a check begins no further race after this many."""
+RACES_LEFT = Stat("races left", plural="races left to a higher effort", is_trial=False)
 
 ONE_PREEMPTION = Limits(interleave.SCHEDULES_PER_RACE, preemptions=1, reduced=interleave.REDUCED_AT_FIRST)
 TWO_PREEMPTIONS = Limits(interleave.SCHEDULES_PER_SEQUENCE, preemptions=2, reduced=interleave.REDUCED_IN_DEPTH)
@@ -69,16 +69,18 @@ class QueueRaces(Technique):
 def _explore(
     context: CheckContext, explorer: Explorer, judge: QueueJudge, scenarios: Sequence[tuple[Situation, Scenario]]
 ) -> None:
-    for situation, scenario in scenarios:
-        for rivals in _competitors(situation, scenario.call):
-            explorer.explore(_race(scenario, rivals), ONE_PREEMPTION)
-
-    end = explorer.spent + context.budget(SCHEDULES_OF_IDLE_RIVALS)
-    for situation, scenario in scenarios:
-        for rivals in _bystanders(situation, scenario.call, judge):
-            if explorer.spent < end:
-                explorer.explore(_race(scenario, rivals), ONE_PREEMPTION)
-    explorer.deepen(TWO_PREEMPTIONS, until=explorer.spent + context.budget(SCHEDULES_IN_DEPTH))
+    likely = [_race(scenario, rivals) for each, scenario in scenarios for rivals in _competitors(each, scenario.call)]
+    others = [
+        _race(scenario, rivals) for each, scenario in scenarios for rivals in _bystanders(each, scenario.call, judge)
+    ]
+    budget = interleave.budget(context, SCHEDULES_PER_ROLE)
+    context.stats[RACES_LEFT] = 0  # the explorer may have had to start over
+    for race in [*likely, *others]:
+        if explorer.spent < budget:
+            explorer.explore(race, ONE_PREEMPTION)
+        else:
+            context.stats[RACES_LEFT] += 1
+    explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
 
 
 def _competitors(situation: Situation, call: Call) -> Iterator[Calls]:

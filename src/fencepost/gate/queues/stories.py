@@ -63,6 +63,9 @@ def _late(judge: QueueJudge) -> Iterator[Calls]:
     recipe = judge.habits.after_crash or ()
     for done in range(1, len(recipe) + 1) if judge.habits.has_takeovers else ():
         yield from _uses(judge, recipe[:done])
+        if Role.NACK in judge.habits.roles:  # both the expiry and the nack may put the job back
+            retried = (*recipe[:done], present(Role.NACK, T1), *(judge.habits.after_nack or ()), claim(T2))
+            yield from _while_it_lasts(judge, retried, T2, judge.lease_s)
         if Role.EXTEND in judge.habits.roles:
             yield from _while_it_lasts(judge, (*recipe[:done], present(Role.EXTEND, T1)), T1, judge.extension_s)
 

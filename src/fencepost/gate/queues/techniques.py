@@ -22,7 +22,7 @@ from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions.technique import Versions
 
 FULL_EFFORT = 2
-PROGRAMS = 40
+PROGRAMS = 24
 
 
 def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique]:

@@ -32,7 +32,8 @@ def reproducer_files(groups: Iterable[Group], directory: Path, kept: Collection[
         if not group.finding or not code:
             continue
         subject = group.best.path.stem.removeprefix("check_")
-        path = free_path(directory, f"{PREFIX}{subject}_{group.finding.diagnostic.kind}", files.values(), kept)
+        name = group.finding.diagnostic.guarantee or group.finding.diagnostic.kind
+        path = free_path(directory, f"{PREFIX}{subject}_{name}", files.values(), kept)
         files[group] = ReproducerFile(path, code, json.dumps(_origin_of(group.best)))
     return files
 

@@ -81,6 +81,7 @@ class CallWriter:
         generated_in: Callable[[str], Places],
         recovered_parts: Sequence[Part] = (),
         has_roles: bool = False,
+        sets_server_clock: bool = False,
     ) -> None:
         self.check_file = check_file
         self.names = names
@@ -96,6 +97,7 @@ class CallWriter:
         """Whether the handles that are opened now stand for ones that were open all along; see ``Restarts``."""
         self._is_inferred = is_inferred
         self._has_roles = has_roles
+        self.sets_server_clock = sets_server_clock
         self._generated_in = generated_in
         self._close_style = close_style
 
@@ -234,7 +236,7 @@ class CallWriter:
     def _wait(self, seconds: float) -> str:
         if not self._has_roles:
             return f"time.sleep({seconds})"
-        return f"{skip_time.__name__}({seconds:g}{', on_server=True' if self.dialect.url else ''})"
+        return f"{skip_time.__name__}({seconds:g}{', on_server=True' if self.sets_server_clock else ''})"
 
     def _raising(self, line: str, error: Raised, label: str, display: OutcomeDisplay) -> list[str]:
         if display.propagates:

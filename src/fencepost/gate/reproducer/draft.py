@@ -20,6 +20,8 @@ class Draft:
     """Otherwise, the name of the file that it passes to ``open``."""
     server_instructions: tuple[str, ...] = ()
     """Lines of the docstring that say how to provide the server."""
+    timed_server: str = ""
+    """The kind of that server, if the program sets its clock. The self-checking form then starts one itself."""
     normalizes: bool = False
     """Whether the check has normalized the results, as it does for a file without a model."""
     has_fault: bool = False

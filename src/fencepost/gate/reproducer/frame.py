@@ -41,7 +41,7 @@ from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.forks import in_a_copy
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.recovery import as_if_already_open
-from fencepost.program.skipped_time import control_time, skip_time
+from fencepost.program.skipped_time import SERVER_CLOCK_VARIABLE, control_time, skip_time
 from fencepost.program.sqlalchemy_engines import warm_up_engines
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
@@ -68,6 +68,13 @@ _COMMON_TOOLS = (
 )
 """The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
 
+CLOCK_INSTRUCTIONS = (
+    "",
+    "To skip the waits, let libfaketime read that server's time from a file, with",
+    "FAKETIME_TIMESTAMP_FILE and FAKETIME_NO_CACHE=1. Write +0 into the file, and name",
+    f"it in {SERVER_CLOCK_VARIABLE}.",
+)
+
 
 class Frame:
     """Completes one reproducer. Write its steps with ``calls``, add their ``tools``, and then call ``module``."""
@@ -90,6 +97,7 @@ class Frame:
             generated_in=target.generated_in,
             recovered_parts=target.recovered_parts,
             has_roles=target.judge is not None,
+            sets_server_clock=bool(target.judge and target.storage.clock_file()),
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup
@@ -133,13 +141,16 @@ class Frame:
         )
         if expectation.is_empty and not obstacle:
             obstacle = "it has no outcome that could be compared with the finding"
+        needs_clock = self.calls.sets_server_clock and _skips_time(lines)
+        timed_server = str(self.target.storage.kind).lower() if needs_clock else ""
         return Draft(
             lines=tuple(lines),
             expectation=None if obstacle else expectation,
             obstacle=obstacle,
             url=self.dialect.url,
             file_name="" if self.dialect.url else self.file_name,
-            server_instructions=self.dialect.server_instructions,
+            server_instructions=(*self.dialect.server_instructions, *(CLOCK_INSTRUCTIONS if timed_server else ())),
+            timed_server=timed_server,
             normalizes=self.target.is_inferred,
             has_fault=any(isinstance(step, FaultEvent) for step in steps),
             depends_on_timing=depends_on_timing,

@@ -11,6 +11,7 @@ from fencepost.gate.reproducer.expectation import EXPECTED, Ending, Expectation,
 from fencepost.gate.reproducer.lines import indented, parse
 
 TOOL = "confirm_bug"
+SERVER_TOOL = "temporary_server"
 COMMENT = "# Exit with status 1 if the outcomes are those of the bug."
 VALUE_WIDTH = 80
 
@@ -43,7 +44,12 @@ def with_self_check(code: Sequence[str], draft: Draft) -> list[str]:
     else:
         start = (imports[-1].end_lineno or 0) + 1
         steps = [*header, *indented(code[start:])]
-    return [*_with_import(code[:start], imports), *steps]
+    before = _with_import(code[:start], imports, TOOL)
+    if draft.timed_server:
+        server = f"{SERVER_TOOL}({draft.timed_server!r})"
+        before = [re.sub(f"['\"]{re.escape(draft.url)}['\"]", server, line) for line in before]
+        before = _with_import(before, _leading_imports(parse([*before, *steps]).body), SERVER_TOOL)
+    return [*before, *steps]
 
 
 def _leading_imports(statements: Sequence[ast.stmt]) -> list[Import]:
@@ -55,16 +61,16 @@ def _leading_imports(statements: Sequence[ast.stmt]) -> list[Import]:
     return imports
 
 
-def _with_import(lines: Sequence[str], imports: Sequence[Import]) -> list[str]:
-    """Add the tool to the names that come from ``fencepost``, or else import it before the other tools."""
+def _with_import(lines: Sequence[str], imports: Sequence[Import], tool: str) -> list[str]:
+    """Add a tool to the names that come from ``fencepost``, or else import it before the other tools."""
     for statement in imports:
         is_one_line = statement.lineno == statement.end_lineno
         if isinstance(statement, ast.ImportFrom) and statement.module == "fencepost" and is_one_line:
-            names = sorted([TOOL, *map(ast.unparse, statement.names)])
+            names = sorted([tool, *map(ast.unparse, statement.names)])
             index = statement.lineno - 1
             return [*lines[:index], f"from fencepost import {', '.join(names)}", *lines[index + 1 :]]
     tools = [each for each in imports if isinstance(each, ast.ImportFrom) and str(each.module).startswith("fencepost")]
-    line = f"from fencepost import {TOOL}"
+    line = f"from fencepost import {tool}"
     if tools:
         return [*lines[: tools[0].lineno - 1], line, *lines[tools[0].lineno - 1 :]]
     end = imports[-1].end_lineno or 0

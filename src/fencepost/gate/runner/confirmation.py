@@ -27,6 +27,7 @@ from fencepost.gate.runner.recorder import RecorderSettings
 from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Supervisor, TimeLimits
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
+from fencepost.program.skipped_time import SERVER_CLOCK_VARIABLE
 from fencepost.storage.base import ServerStorage
 
 MAX_SLEEP_S = 10  # a reproducer that sleeps longer, such as until a lease expires, is not run
@@ -72,7 +73,8 @@ class Confirmer:
             self._verdicts[draft] = self._supervise(draft, check)
         verdict = self._verdicts[draft]
         if result.finding:
-            self_checking = self._with_docstring(verdict.self_checking, draft, result)
+            self_contained = replace(draft, server_instructions=()) if draft.timed_server else draft
+            self_checking = self._with_docstring(verdict.self_checking, self_contained, result)
             finding = replace(
                 result.finding, python_path=self._relative_python_path(draft), self_checking=self_checking
             )
@@ -206,6 +208,8 @@ class _ConfirmationJob(ChildJob[_Verdict]):
         environment = dict(os.environ)
         environment["PYTHONPATH"] = os.pathsep.join(self.python_path)
         environment["PYTHONDONTWRITEBYTECODE"] = "1"
+        if self.draft.timed_server:
+            environment[SERVER_CLOCK_VARIABLE] = str(self.target.storage.clock_file())
         return environment
 
     def _wait(self, process: "subprocess.Popen[bytes]", recording: RecorderSettings, expectation: Expectation) -> bool:

@@ -339,6 +339,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     # The server
 
+    def clock_file(self) -> Path | None:
+        return self._server_clock.file if self._server_clock else None
+
     def shift_clock(self, seconds: float) -> bool:
         """Shift the server's clock, if it runs under libfaketime."""
         if self._server_clock is None:

@@ -281,6 +281,10 @@ class Redis(ServerStorage[RedisSnapshot]):
 
     # The server
 
+    def clock_file(self) -> Path | None:
+        clock = self._server.clock
+        return clock.file if clock else None
+
     def shift_clock(self, seconds: float) -> bool:
         """Shift the server's clock, if it runs under libfaketime."""
         if not self.is_ours or self._server.clock is None:

@@ -1,0 +1,260 @@
+"""The judge of a lease queue, on histories that are written by hand and on those of a queue in memory."""
+
+import random
+import re
+from dataclasses import dataclass, replace
+
+import pytest
+
+from fencepost import Call, QueueGuarantees, Raised, Ticket
+from fencepost.base.errors import ConfigError
+from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
+from fencepost.model.queue_guarantees import GUARANTEES, Role
+from fencepost.model.queue_habits import SWEEP, Habits, wait
+from fencepost.model.queue_judge import QueueJudge
+
+HABITS = Habits(
+    roles=tuple(role.value for role in Role),
+    lease_s=60,
+    long_s=120,
+    crash_attempts=3,
+    failure_attempts=3,
+    chores=(SWEEP,),
+    after_crash=(wait(120), SWEEP),
+    after_nack=(),
+)
+RESULTS = {"": None, "yes": True, "no": False, "raises": Raised("KeyError"), "killed": INDETERMINATE}
+HELD = "put a, claim 1 a"
+TAKEN_OVER = f"{HELD}, wait 120, sweep, claim 2 a"
+PATIENCE = "wait 120, sweep, claim 8, wait 86400, sweep, claim 9"
+
+
+def operations(text):
+    """Read a history such as "put a, claim 1 a, wait 40, ack 1 yes". A number after a role is a ticket."""
+    for step in text.split(", "):
+        function, argument, result = re.fullmatch(r"(\w+) ?(\d+|[ab]\b|) ?(\w*)", step).groups()
+        if function == "claim":
+            call = Call(function, ticket=Ticket(int(argument)))
+        elif function in ("ack", "nack", "extend"):
+            call = Call(function, (Ticket(int(argument)),))
+        else:
+            call = Call(function, (int(argument) if argument.isdigit() else argument,) if argument else ())
+        yield Operation(call, RESULTS.get(result, result))
+
+
+def broken(history, habits=HABITS, **options):
+    if isinstance(history, str):
+        history = in_sequence(operations(history))
+    judge = QueueJudge(options=QueueGuarantees(**options), habits=habits)
+    return [guarantee.name for guarantee in judge.breaches(history)]
+
+
+BREACHES = [
+    ("only-what-was-put", "put a, claim 1 b"),
+    ("no-exceptions", "put a, claim 1 raises"),
+    ("no-exceptions", "sweep raises"),
+    ("one-holder", f"{HELD}, wait 40, claim 2 a"),
+    ("holder-accepted", f"{HELD}, wait 40, ack 1 no"),
+    ("holder-accepted", f"{HELD}, extend 1 raises"),
+    ("no-job-lost", f"{HELD}, {PATIENCE}"),
+    ("no-job-lost", f"put a, put b, claim 1 b, ack 1, {PATIENCE}"),
+    ("no-job-lost", f"{HELD}, wait 120, ack 1 no, {PATIENCE}"),
+    ("ack-is-final", f"{HELD}, ack 1, claim 2 a"),
+    ("ack-is-final", f"{TAKEN_OVER}, ack 1 yes, wait 120, claim 3 a"),
+    ("extend-holds", f"{HELD}, wait 40, extend 1 yes, wait 40, claim 2 a"),
+    ("extend-holds", f"{HELD}, wait 120, sweep, extend 1 yes, claim 2 a"),
+    ("stale-extend", f"{TAKEN_OVER}, extend 1 yes"),
+    ("stale-extend", f"{TAKEN_OVER}, ack 2 yes, extend 1 yes"),
+    ("stale-nack", f"{TAKEN_OVER}, nack 1 yes, claim 3 a"),
+    ("stale-nack", f"{TAKEN_OVER}, nack 1, ack 2 no"),
+    ("one-holder", f"{TAKEN_OVER}, nack 1 no, claim 3 a"),
+    ("crash-uses-attempt", "put a, " + ", ".join(f"claim {number} a, wait 120" for number in range(1, 13))),
+]
+
+
+@pytest.mark.parametrize(("name", "history"), BREACHES)
+def test_a_breach_is_blamed_on_its_guarantee(name, history):
+    assert broken(history) == [name]
+
+
+@pytest.mark.parametrize(
+    "history",
+    [
+        "put a, put b, claim 1, claim 2 b, claim 3 a",
+        f"{HELD}, wait 40, wait 40, claim 2 a",
+        f"{HELD}, wait 120, ack 1 raises, claim 2 a",
+        f"{HELD}, wait 120, ack 1, claim 2 a",
+        f"{HELD}, wait 120, ack 1, {PATIENCE}",
+        f"{HELD}, ack 1 yes, extend 1 yes",
+        f"{HELD}, ack 1 killed, claim 2 a",
+        f"{HELD}, ack 1 killed, {PATIENCE}",
+        f"{HELD}, wait 120, sweep, claim 8, wait 86400, claim 9",
+        f"{TAKEN_OVER}, ack 1 yes, ack 2 no",
+        f"{TAKEN_OVER}, nack 1 yes, ack 2 yes",
+        f"{TAKEN_OVER}, extend 1, ack 2 yes",
+        f"{TAKEN_OVER}, nack 2 yes, claim 3 a, {PATIENCE}",
+        f"{TAKEN_OVER}, nack 2 yes, claim 3 a, nack 3 no",
+        f"put a, put b, {PATIENCE} a, claim 10",
+    ],
+)
+def test_what_no_guarantee_forbids_is_allowed(history):
+    assert broken(history) == []
+
+
+def test_one_breach_does_not_hide_another():
+    history = f"{TAKEN_OVER}, extend 1 yes, ack 2 yes, wait 120, claim 3 a"
+    assert broken(history) == ["stale-extend", "ack-is-final"]
+    assert broken(history, waive="fence") == ["ack-is-final"]
+
+
+def test_a_late_ack_is_wrong_only_if_the_user_says_so():
+    assert broken(f"{TAKEN_OVER}, ack 1 yes", require="stale-ack") == ["stale-ack"]
+
+
+def test_a_stated_lease_and_stated_attempts_are_checked_both_ways():
+    assert broken(f"{HELD}, wait 65, claim 2 a", lease_s=90) == ["one-holder"]
+    assert broken(f"{HELD}, wait 50, sweep, claim 2", lease_s=30) == ["as-stated"]
+    assert broken(f"{HELD}, nack 1, claim 2 a", attempts=1) == ["as-stated"]
+    thrice = f"{HELD}, nack 1, claim 2 a, nack 2, claim 3 a, nack 3, {PATIENCE}"
+    assert (broken(thrice), broken(thrice, attempts=4)) == ([], ["no-job-lost"])
+
+
+def test_a_measured_single_attempt_excuses_nothing():
+    habits = replace(HABITS, failure_attempts=1)
+    assert broken(f"{HELD}, nack 1, {PATIENCE}", habits) == ["no-job-lost"]
+    assert broken(f"{HELD}, nack 1, {PATIENCE}", habits, attempts=1) == []
+
+
+def test_a_job_is_owed_only_until_it_expires():
+    habits = replace(HABITS, life_s=1000)
+    lost = "wait 120, sweep, claim 8, wait 250, sweep, claim 9"
+    assert broken(f"put a, {lost}", habits) == ["no-job-lost"]
+    assert broken(f"put a, wait 900, {lost}", habits) == []
+
+
+def test_a_restart_ends_the_claims_of_a_queue_without_leases():
+    habits = replace(HABITS, lease_s=None, restart_ends_leases=True)
+    assert broken(f"{HELD}, wait 86400, claim 2 a", habits) == ["one-holder"]
+    assert broken(f"{HELD}, open, claim 2 a", habits) == []
+
+
+@pytest.mark.parametrize(
+    ("before", "race", "after", "names"),
+    [
+        ("put a", "claim 1 a, claim 2 a", "sweep", ["one-holder"]),
+        ("put a", "claim 1, claim 2 a", "sweep", []),
+        (f"{HELD}, wait 120", "sweep raises, sweep", "claim 2 a", []),
+        (HELD, "ack 1 raises, sweep", PATIENCE, []),
+        (HELD, "ack 1 yes, extend 1 yes", "wait 120, claim 2 a", ["ack-is-final"]),
+    ],
+)
+def test_concurrent_calls(before, race, after, names):
+    history = in_sequence(operations(before))
+    history += overlapping(list(operations(race)), next_time(history))
+    assert broken(history + in_sequence(operations(after), next_time(history))) == names
+
+
+@dataclass
+class Row:
+    due: float = 0
+    until: float | None = None
+    attempts: int = 0
+    is_over: bool = False
+
+
+class RandomQueue:
+    """A correct queue, which makes each choice that the guarantees leave open at random."""
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.now = 0
+        self.rows = {}
+        self.tickets = {}
+
+    def call(self, call):
+        if call.function == "wait":
+            self.now += call.arguments[0]
+        elif call.function == "put":
+            self.rows[call.arguments[0]] = Row()
+        elif call.function == "sweep":
+            for row in self.rows.values():
+                if row.until is not None and row.until < self.now:
+                    row.until = None
+        elif call.function == "claim":
+            return self.claim(call.ticket)
+        else:
+            answer = self.present(call.function, *self.tickets[call.arguments[0]])
+            return self.rng.choice([None, answer or self.rng.choice([False, Raised("Stale")])])
+        return None
+
+    def claim(self, ticket):
+        free = [name for name, row in self.rows.items() if not row.is_over and row.until is None and row.attempts < 3]
+        due = [name for name in free if self.rows[name].due <= self.now]
+        if not due:
+            return None
+        name = self.rng.choice(due)
+        row = self.rows[name]
+        row.attempts += 1
+        row.until = self.now + 60
+        self.tickets[ticket] = row, row.attempts
+        return name
+
+    def present(self, role, row, attempt):
+        is_current = row.attempts == attempt and row.until is not None and not row.is_over
+        is_tolerated = (is_current or role == "ack") and self.rng.random() < 0.5
+        if not (is_tolerated or (is_current and self.now < row.until)):
+            return False
+        row.is_over |= role == "ack"
+        row.until = self.now + 60 if role == "extend" else None
+        row.due = self.now + self.rng.uniform(0, 100) * (role == "nack")
+        return True
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_a_correct_queue_passes_and_the_drain_notices_each_job_that_it_drops(seed):
+    rng = random.Random(seed)
+    judge = QueueJudge(habits=HABITS)
+    queue = RandomQueue(rng)
+    history = []
+
+    def make(call):
+        if all(argument in queue.tickets for argument in call.arguments if isinstance(argument, Ticket)):
+            history.append(Operation(call, queue.call(call)))
+
+    def drained():
+        for call in judge.probes:
+            make(call)
+        return broken(in_sequence(history))
+
+    make(Call("put", ("a",)))
+    spent = set()
+    for number in range(1, 16):
+        uses = [Call(role, (ticket,)) for role in ("ack", "nack", "extend") for ticket in queue.tickets.keys() - spent]
+        call = rng.choice([Call("claim", ticket=Ticket(number)), SWEEP, wait(40), wait(120), *sorted(uses)[:3]])
+        spent.update(call.arguments if call.function in ("ack", "nack") else ())
+        make(call)
+    make(Call("put", ("b",)))
+    if seed % 2:
+        del queue.rows["b"]
+    assert drained() == (["no-job-lost"] if seed % 2 else [])
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"lease_s": 0}, "lease_s must be a positive number"),
+        ({"lease_s": "60"}, "lease_s must be a positive number"),
+        ({"attempts": 1000}, "attempts must be a number from 1 to 100"),
+        ({"waive": True}, "cannot waive True"),
+        ({"waive": ["no-exceptions"]}, "cannot waive 'no-exceptions'"),
+        ({"require": "stale"}, "cannot require 'stale'"),
+        ({"waive": "fence", "require": "stale-nack"}, "stale-nack cannot be both waived and required"),
+    ],
+)
+def test_a_wrong_option_is_refused(options, message):
+    with pytest.raises(ConfigError, match=message):
+        QueueGuarantees(**options)
+
+
+def test_each_guarantee_is_broken_by_some_history_here():
+    assert {guarantee.name for guarantee in GUARANTEES} == {name for name, _ in BREACHES} | {"stale-ack", "as-stated"}
