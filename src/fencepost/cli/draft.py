@@ -15,8 +15,10 @@ from typing import TypeVar
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox
+from fencepost.base.text import printable_lines
 from fencepost.cli.drafts.classes import drafts_for_class
 from fencepost.cli.drafts.draft import Draft
+from fencepost.cli.drafts.lease_queues import QueueDraft, write_queue_draft
 from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.repair import write_working_draft
@@ -50,7 +52,9 @@ def run(options: DraftOptions) -> int:
         if path.exists():
             raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
         try:
-            if workers:
+            if subject and not library_worker(package) and (queue := write_queue_draft(subject, path, package, inbox)):
+                lines = _queue_lines(queue, path)
+            elif workers:
                 lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
             else:
                 lines = _write_check_file(subject, path, package, inbox)
@@ -100,6 +104,13 @@ def _write_draft(draft: Draft, path: Path, package: Package, inbox: Inbox) -> li
     return_values = write_working_draft(draft, path, package, inbox)
     left_out = len(draft.skipped) + len(draft.surplus)
     return draft_lines(path, draft.source, left_out, return_values, draft.argument.remark)
+
+
+def _queue_lines(queue: QueueDraft, path: Path) -> list[str]:
+    outcome = "each function has had the effect of its role on a job, without faults"
+    tasks = [f"  - {task}" for task in queue.tasks]
+    lines = [f"wrote {path}:", "", queue.source, outcome, "", "left to do:", *tasks]
+    return printable_lines([*lines, "", f"then run: fencepost gate {path}"])
 
 
 def _write_worker(source: str, path: Path, policy: Policy) -> list[str]:

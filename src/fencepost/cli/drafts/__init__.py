@@ -3,4 +3,7 @@
 ``classes``, ``modules`` and ``workers`` each propose drafts for one kind of code, the likeliest first. They only guess,
 from signatures and names. The command runs the drafts in that order, and keeps the first one that works. If none
 does, ``unfinished`` turns the likeliest one into a file for the user to finish.
+
+A lease queue is recognized first. ``roles`` guesses its calls, and ``lease_queues`` chooses among them by
+``experiments``.
 """

@@ -21,7 +21,7 @@ from fencepost.cli.drafts.draft import (
 from fencepost.cli.drafts.examples import examples, is_required, lacks_examples, parameters_of, result_types
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument
-from fencepost.cli.drafts.unfinished import UnfinishedDraft, unfinished_check_file
+from fencepost.cli.drafts.unfinished import unfinished_check_file
 
 CONTAINER_OPERATIONS = (
     # The special method, the name of the operation that stands for it, and the source of that operation.
@@ -71,7 +71,12 @@ def drafts_for_class(cls: type) -> Iterator[Draft]:
     """
     usable = constructions(cls)
     if not usable:
-        raise _draft_with_placeholders(cls)
+        raise unfinished_check_file(*draft_with_placeholders(cls))
+    yield from drafts_with(cls, usable)
+
+
+def drafts_with(cls: type, usable: Sequence[Construction]) -> Iterator[Draft]:
+    """Yield the drafts that create an instance in these ways."""
     methods = methods_of(cls)
     without_arguments = {name: method for name, method in methods.items() if not required_parameters(method)}
     connecting = {name: without_arguments[name] for name in CONNECTING_METHODS if name in without_arguments}
@@ -99,15 +104,15 @@ def _all_constructions(cls: type) -> list[Construction]:
     return [each for callee, factory in factories.items() for each in _constructions(cls, callee, factory)]
 
 
-def _draft_with_placeholders(cls: type) -> UnfinishedDraft:
-    """Return the draft for a class that cannot be instantiated with example values."""
+def draft_with_placeholders(cls: type) -> tuple[Draft, ConfigError]:
+    """Return the draft for a class that cannot be instantiated with example values, and the reason for that."""
     if found := _all_constructions(cls):
         construction = found[0]
         reason = lacks_examples(next(each for each in construction.others if not examples(each)))
     else:
         construction = Construction(cls.__name__, [], StorageArgument("path"), is_async=False)
         reason = "has no parameter that looks like a path, a URL or a connection"
-    return unfinished_check_file(_draft(cls, construction, {}, {}), ConfigError(f"{construction.callee}() {reason}"))
+    return _draft(cls, construction, {}, {}), ConfigError(f"{construction.callee}() {reason}")
 
 
 def methods_of(cls: type) -> Methods:
@@ -171,6 +176,7 @@ def _draft(cls: type, construction: Construction, connecting: Methods, installin
         for name, method in methods.items()
         if can_be_operation(name) and name not in (*connecting, *installing)
     ]
+    draft.offered = operations
     for operation in operations:
         draft.add(operation, operations)
     return draft

@@ -116,6 +116,8 @@ class Draft:
     """The source of ``open``."""
     setup: str = ""
     """The source of the setup function, if there is one."""
+    offered: list[Method] = field(default_factory=list)
+    """All methods that could become operations."""
     operations: dict[str, str] = field(default_factory=dict)
     """The source of each operation, by name."""
     methods: dict[str, Method] = field(default_factory=dict)

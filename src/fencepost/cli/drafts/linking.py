@@ -83,11 +83,16 @@ def _is_something(result: object) -> bool:
     return bool(result) and not isinstance(result, Raised)
 
 
+def is_same_name(parameter: str, field: str) -> bool:
+    """Return whether a parameter seems to take this field of a result, as ``job_id`` takes ``id``."""
+    return parameter == field or parameter.endswith(f"_{field}") or field.endswith(f"_{parameter}")
+
+
 def _accessors(parameter: str, result: object) -> Iterator[tuple[int, str]]:
     """Yield the ways to get an argument from a result, each after its rank. The empty one passes all of it."""
     fields = _fields(result)
     for field, accessor in fields.items():
-        if parameter == field or parameter.endswith(f"_{field}") or field.endswith(f"_{parameter}"):
+        if is_same_name(parameter, field):
             yield 0, accessor
     if not isinstance(result, bool):
         yield 1, ""

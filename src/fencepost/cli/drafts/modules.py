@@ -139,7 +139,7 @@ def _draft(module: ModuleType, functions: Functions, access: _Access, *, install
         modules.append("fencepost")
         setup = _setup_source(handle, access, installers)
     imports = [f"import {name}" for name in dict.fromkeys(modules)]
-    draft = Draft(module.__name__, imports, access.argument, opener, setup)
+    draft = Draft(module.__name__, imports, access.argument, opener, setup, offered=methods)
     for method in methods:
         if method in installers:
             continue

@@ -41,13 +41,13 @@ def _repair_until_it_works(draft: Draft, path: Path, package: Package, inbox: In
     while draft.operations:
         print_progress(f"calling {counted(len(draft.operations), 'operation')} without faults")
         path.write_text(draft.source, encoding="utf-8")
-        _forget_modules(package)
+        forget_modules(package)
         if (return_values := _run_and_repair(draft, path, linker, inbox)) is not None:
             return return_values
     raise ConfigError(f"nothing in {draft.name} can be called automatically")
 
 
-def _forget_modules(package: Package) -> None:
+def forget_modules(package: Package) -> None:
     """Make the draft import the code anew, as the gate will: with the variables that point to its storage."""
     if package.name in sys.stdlib_module_names:
         return

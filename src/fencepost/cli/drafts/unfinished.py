@@ -41,22 +41,22 @@ class UnfinishedDraft(Exception):
 
     def source(self, path: Path) -> str:
         """Return the text to save at ``path``."""
-        explanation = _comment(f"This draft does not work yet: {self.error(path)}")
+        explanation = comment(f"This draft does not work yet: {self.error(path)}")
         return f"{self._docstring}\n\n{explanation}\n{BARRIER}\n\n{self._body}"
 
 
 def unfinished_check_file(draft: Draft, problem: ConfigError) -> UnfinishedDraft:
     parts = [preamble(draft.imports, draft.argument), f"{OPEN_TODO}\n{draft.opener}", OPERATIONS_TODO]
     if draft.setup:
-        parts.append(_commented_out(draft.setup))
-    parts += map(_commented_out, draft.operations.values())
+        parts.append(commented_out(draft.setup))
+    parts += map(commented_out, draft.operations.values())
     for name, reason in draft.skipped.items():
-        lines = [_comment(f"{name}() {reason}")]
+        lines = [comment(f"{name}() {reason}")]
         if name in draft.repairable:
-            lines.append(_commented_out(draft.repairable[name]))
+            lines.append(commented_out(draft.repairable[name]))
         parts.append("\n".join(lines))
     if draft.surplus:
-        parts.append(_comment(f"Not tried: {', '.join(draft.surplus)}"))
+        parts.append(comment(f"Not tried: {', '.join(draft.surplus)}"))
     return UnfinishedDraft(problem, HEADER.format(name=draft.name), "\n\n\n".join(parts) + "\n", draft.skipped)
 
 
@@ -66,13 +66,13 @@ def unfinished_worker(source: str, problem: ConfigError) -> UnfinishedDraft:
     return UnfinishedDraft(problem, docstring + end.rstrip(), f"{WORKER_TODO}\n\n{body}", skipped={})
 
 
-def _comment(text: str) -> str:
+def comment(text: str) -> str:
     """Return text from the code under test as a comment, without passwords."""
     wrapped = textwrap.fill(one_line(text), COMMENT_WIDTH - len("# "), break_long_words=False, break_on_hyphens=False)
-    return _commented_out(wrapped)
+    return commented_out(wrapped)
 
 
-def _commented_out(source: str) -> str:
+def commented_out(source: str) -> str:
     return textwrap.indent(source, "# ")
 
 
