@@ -74,6 +74,15 @@ def test_a_claim_never_gets_a_timeout_of_zero():
     assert list(calls) == ["queue.dequeue()", "queue.dequeue(timeout=1)"]
 
 
+def test_a_claim_may_be_assigned_in_the_constructor():
+    class Jobs:
+        def __init__(self, path, **options):
+            self.lease = options.get("lease")
+            self.pop = lambda: path
+
+    assert list(calls_for(Role.CLAIM, next(drafts_with_openers(Jobs)), {})) == ["queue.pop()"]
+
+
 def test_a_flag_that_creates_the_tables_is_set_only_in_the_setup():
     draft = draft_of("Jobs", constructor="path, create_table=False")
     assert draft.setup.endswith("    Jobs(path, create_table=True)")

@@ -1,5 +1,6 @@
 """Guesses from names how to open a lease queue, and which calls fill the roles of ``QueueGuarantees``."""
 
+import dis
 import inspect
 import itertools
 import re
@@ -93,11 +94,21 @@ def drafts_with_openers(subject: type | ModuleType) -> Iterator[Draft]:
     flags = [each.name for each in parameters if each.default is False and creates_schema(each.name)]
     for construction in by_url or constructions(subject):
         for draft in drafts_with(subject, [construction]):
+            draft.offered += _assigned_claims(subject)
             if flags and construction.callee == subject.__name__ and not draft.setup:
                 call = construction.expression(construction.argument.expression()).removesuffix(")")
                 draft.imports.append("import fencepost")
                 draft.setup = "@fencepost.setup\n" + function_source("_install(path)", f"{call}, {flags[0]}=True)")
             yield draft
+
+
+def _assigned_claims(cls: type) -> list[Method]:
+    """Return the claims that only an instance has, as after ``self.pop = self._choose_pop()`` in its constructor."""
+    constructor = inspect.getattr_static(cls, "__init__")
+    instructions = dis.get_instructions(constructor) if inspect.isfunction(constructor) else ()
+    names = {each.argval for each in instructions if each.opname == "STORE_ATTR"}
+    # `self.lease = 30` is a setting.
+    return [Method(HANDLE, name, [], HANDLE) for name in VERBS[Role.CLAIM] if name in names and name != "lease"]
 
 
 def _own_opener(module: ModuleType) -> str:
