@@ -171,3 +171,10 @@ def test_a_queue_that_cannot_be_created_gets_the_template(tmp_path):
     assert "Queue() has no parameter that looks like a path" in output
     assert "\nMODEL = QueueGuarantees()\n" in source
     assert "def open(path):\n    return Queue(...)\n" in source
+
+
+def test_a_queue_may_take_its_jobs_back_only_when_it_is_opened(tmp_path):
+    recovers = "    def __init__(self, path): super().__init__(path); self._sweep()\n"
+    source, _ = draft(tmp_path, ORDINARY.replace("    def requeue_stale(self): self._sweep()\n", recovers))
+    assert "\ndef ack(queue, ticket):\n    return queue.complete(ticket)\n" in source
+    assert "\ndef nack(queue, ticket):\n    return queue.fail(ticket)\n" in source

@@ -40,6 +40,7 @@ class Client:
 
     def __init__(self, target: Target, address: str, pipe: Connection) -> None:
         self._target = target
+        self._address = address
         self._pipe = pipe
         self._clock = target.instruments.clock
         self._activity = SandboxedCalls("open", pipe, target.instruments.sqlite)
@@ -51,6 +52,10 @@ class Client:
     def call(self, function: str, *arguments: object) -> Any:
         """Call a function of the draft with the handle, or raise ``CallFailed``."""
         return self._call(function, CALL_LIMIT_S, self._handle, *arguments)
+
+    def reopen(self) -> None:
+        """Get a new handle, as a worker does that starts later."""
+        self._handle = self._call("open", OPEN_LIMIT_S, self._address)
 
     def wait(self, seconds: float) -> None:
         """Let simulated time pass."""

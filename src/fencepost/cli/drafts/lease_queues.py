@@ -29,7 +29,6 @@ from fencepost.cli.drafts.roles import (
     HANDLE,
     WORKER_NAME,
     Parts,
-    Role,
     calls_for,
     drafts_with_openers,
     is_surely_lease_queue,
@@ -39,6 +38,7 @@ from fencepost.cli.drafts.unfinished import OPEN_TODO, UnfinishedDraft, comment,
 from fencepost.gate.engine.calling import MESSAGE_WIDTH
 from fencepost.gate.report.draft import print_progress
 from fencepost.gate.runner.loading import loaded_target
+from fencepost.model.queue_guarantees import TICKET_ROLES, Role
 
 SEARCH_LIMIT_S = 20
 JOB = "first-job"
@@ -133,7 +133,7 @@ class QueueDraft:
         return "\n".join([*lines, commented_out(function)])
 
     def parts_for(self, role: Role) -> Parts:
-        return (self.parts or {"": ""}) if role in (Role.ACK, Role.NACK, Role.EXTEND) else {}
+        return (self.parts or {"": ""}) if role in TICKET_ROLES else {}
 
 
 def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, inbox: Inbox) -> QueueDraft | None:
@@ -171,7 +171,7 @@ def _write(draft: QueueDraft, path: Path, package: Package, inbox: Inbox, deadli
         _Search(draft, experiments).run()
     path.write_text(draft.source, encoding="utf-8")
     forget_modules(package)
-    with loaded_target(path):  # the model makes its own experiments
+    with loaded_target(path):  # this validates the roles, and that the setup stores something
         pass
 
 
@@ -182,6 +182,7 @@ class _Search:
         self._draft = draft
         self._experiments = experiments
         self._back_at_s = NEVER  # when a job comes back if its worker does nothing
+        self._needs_restart = False  # whether only open() takes a job back
 
     def run(self) -> None:
         """Raise ``ConfigError`` if a required role stays open."""
@@ -191,7 +192,9 @@ class _Search:
         if not self._find(Role.SWEEP, self._try_sweep):
             self._back_at_s = self._run({}, partial(_time_of_return, has_sweep=False))
         if self._back_at_s == NEVER:
-            raise ConfigError("a job that is claimed but not acknowledged does not come back within a day")
+            self._needs_restart = True
+            if self._run({}, partial(_time_of_return, has_sweep=False, reopens=True)) == NEVER:
+                raise ConfigError("a job that is not acknowledged does not come back within a day; write sweep()")
         self._require(Role.ACK, partial(self._try_on_ticket, Role.ACK))
         self._find(Role.NACK, partial(self._try_on_ticket, Role.NACK))
         self._find(Role.EXTEND, partial(self._try_on_ticket, Role.EXTEND))
@@ -241,10 +244,12 @@ class _Search:
     def _try_on_ticket(self, role: Role, call: str) -> str:
         function = _function(role, call)
         # An extend comes at the last time at which the lease was seen to last, so that it makes a difference.
-        at_s = self._back_at_s // 2 if role is Role.EXTEND else 0
-        experiment = partial(_time_of_return, has_sweep=Role.SWEEP in self._draft.functions, role=role, at_s=at_s)
+        at_s = self._back_at_s // 2 if role is Role.EXTEND and not self._needs_restart else 0
+        has_sweep = Role.SWEEP in self._draft.functions
+        reopens = self._needs_restart and role is Role.ACK  # a restart would hide the effect of a nack
+        experiment = partial(_time_of_return, has_sweep=has_sweep, reopens=reopens, role=role, at_s=at_s)
         back_at_s = self._run({role: function}, experiment)
-        if back_at_s == self._back_at_s:
+        if back_at_s == self._back_at_s and not reopens:
             raise ConfigError(f"{role}() does not change when the job comes back")
         if (back_at_s == NEVER) != (role is Role.ACK):
             raise ConfigError(f"the job {'never comes' if back_at_s == NEVER else 'comes'} back after {role}()")
@@ -302,7 +307,9 @@ def _members(value: Any) -> list[tuple[str, str, object]]:
     return [(f".{name}", name, getattr(value, name, None)) for name in public]
 
 
-def _time_of_return(client: Client, *, has_sweep: bool, role: Role | None = None, at_s: float = 0) -> float:
+def _time_of_return(
+    client: Client, *, has_sweep: bool, reopens: bool = False, role: Role | None = None, at_s: float = 0
+) -> float:
     """Put a job and claim it, call ``role`` after ``at_s``, and return when the job can be claimed again."""
     client.call(Role.PUT, JOB)
     claimed = client.call(Role.CLAIM)
@@ -314,6 +321,8 @@ def _time_of_return(client: Client, *, has_sweep: bool, role: Role | None = None
             answer = client.call(role, claimed[1])
             if answer is not None and not answer:
                 raise ConfigError(f"{role}() returns {answer!r} for a job that was just claimed")
+        if reopens:
+            client.reopen()
         if has_sweep:
             client.call(Role.SWEEP)
         if client.call(Role.CLAIM):

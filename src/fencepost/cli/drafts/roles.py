@@ -7,7 +7,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from enum import StrEnum
 from inspect import Parameter
 from types import ModuleType
 
@@ -28,18 +27,7 @@ from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument, server_of
 from fencepost.gate.target.source import WORD
-
-
-class Role(StrEnum):
-    """A function of the check file. The first three are required."""
-
-    PUT = "put"
-    CLAIM = "claim"
-    ACK = "ack"
-    NACK = "nack"
-    EXTEND = "extend"
-    SWEEP = "sweep"
-
+from fencepost.model.queue_guarantees import REQUIRED_ROLES, Role
 
 HANDLE = "queue"
 LEASE_S = 30
@@ -134,7 +122,7 @@ def methods_for(role: Role, draft: Draft) -> list[Method]:
 
 def may_be_lease_queue(draft: Draft) -> bool:
     """Return whether an experiment is worthwhile, as for a class with ``put(item)``, ``pop()`` and ``delete(id)``."""
-    return all(methods_for(role, draft) for role in (Role.PUT, Role.CLAIM, Role.ACK))
+    return all(methods_for(role, draft) for role in REQUIRED_ROLES)
 
 
 def is_surely_lease_queue(draft: Draft) -> bool:
