@@ -92,7 +92,7 @@ NO_JOB_LOST = Guarantee(
         "put a job back when its worker fails or dies; if a call of yours does that, name it in sweep();"
         " if a job is meant to have one attempt, state attempts=1"
     ),
-    suspects=(Role.NACK, Role.SWEEP, Role.CLAIM),
+    suspects=(Role.NACK, Role.ACK, Role.SWEEP, Role.CLAIM),
 )
 EXTEND_HOLDS = Guarantee(
     name="extend-holds",

@@ -158,5 +158,7 @@ class Session:
     def _try_to_reach(self, scenario: Scenario) -> bool:
         if scenario.before not in self.go_to(scenario).states:
             return False
+        if self.target.judge:  # its states hold only what the results have said
+            return True
         probes = self.observer.probes_for([scenario.before])
-        return self.observer.fits(self.observer.observe_final(probes), [scenario.before], probes)
+        return self.observer.observe_final(probes) in self.observer.allowed_in(scenario.before, probes)

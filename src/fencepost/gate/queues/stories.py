@@ -18,6 +18,7 @@ from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.gate.violations.timeline import operations_in
 from fencepost.model.base import RESTART, Ticket
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.queue_guarantees import BY_NAME, GUARANTEES, NO_EXCEPTIONS, Guarantee, Role
@@ -133,9 +134,10 @@ def find_witnesses(session: Session, judge: QueueJudge) -> dict[str, Witness]:
                 continue
         with session.reuse.on_new_handles():
             broken = judge.breaches(_tell(session, judge, story))
+        made = tuple(operation.call for operation in operations_in(session.call_log.completed))
         for guarantee in broken:
             others = tuple(other.name for other in broken if other != guarantee)
-            witnesses.setdefault(guarantee.name, Witness(story, others))
+            witnesses.setdefault(guarantee.name, Witness(made, others))
     return witnesses
 
 

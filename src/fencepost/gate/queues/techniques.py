@@ -1,28 +1,35 @@
 """The techniques for a queue. A default run must suit a pull request, so the rarer faults need a higher effort."""
 
+import math
 from collections.abc import Iterable, Sequence
+from itertools import islice
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
 from fencepost.gate.building_blocks.random_programs import run_random_programs
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.queues.races import QueueRaces
 from fencepost.gate.queues.stories import Stories
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.results import SHORT
+from fencepost.gate.stats import TOTAL
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique, Untried
 from fencepost.gate.techniques.clock.technique import Clock
 from fencepost.gate.techniques.crowd.technique import Crowd
 from fencepost.gate.techniques.forks.technique import Forks
-from fencepost.gate.techniques.kill import Kill
+from fencepost.gate.techniques.kill import Kill, note_missing_failpoints
 from fencepost.gate.techniques.power_cut.technique import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay
 from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions.technique import Versions
+from fencepost.model.queue_guarantees import Role
 
 FULL_EFFORT = 2
 PROGRAMS = 24
+KILLED_SCENARIOS: dict[str, int] = {Role.SWEEP: 4, Role.CLAIM: 3}
+"""These roles do different work in different situations. For any other, a timely and a late call are killed."""
 
 
 def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique]:
@@ -43,6 +50,18 @@ def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique
 class _KillOfEachRole(Kill):
     def parts(self, target: Target) -> Sequence[str]:
         return [part for part in super().parts(target) if part != SHORT]  # the others are hardly longer
+
+    def run(self, context: CheckContext) -> None:
+        if context.part == FIRST_OPEN:
+            super().run(context)
+            return
+        scenarios = sorted(context.exploration.scenarios_of(context.part), key=lambda scenario: len(scenario.prefix))
+        context.stats[TOTAL] += len(scenarios)
+        limit = math.ceil(KILLED_SCENARIOS.get(context.part, 2) * max(1, context.effort))
+        with context.session:
+            for scenario in islice(filter(context.set_up, scenarios), limit):
+                self.run_scenario(context, scenario)
+        note_missing_failpoints(context)
 
 
 class _FewPrograms(Programs):

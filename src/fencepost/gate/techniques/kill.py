@@ -79,7 +79,7 @@ class Kill(ScenarioTechnique):
         with context.session:
             for scenario in scenarios_with_first_open(context, MAX_SCENARIOS):
                 _kill_at_each_failpoint(context, checker, scenario)
-        _note_missing_failpoints(context)
+        note_missing_failpoints(context)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         _kill_at_each_failpoint(context, CrashChecker(context), scenario)
@@ -203,7 +203,7 @@ def _kill_at_effect(trial: Trial, call: Call, point: int) -> CallTrace | None:
     return trace
 
 
-def _note_missing_failpoints(context: CheckContext) -> None:
+def note_missing_failpoints(context: CheckContext) -> None:
     """Count an operation on files as disturbed even if it writes without any failpoint, and note that in the report.
 
     A single ``unlink`` is such a write. On a server, a write without a failpoint means that Fencepost missed the

@@ -1,0 +1,296 @@
+"""Lease queues for ``QueueGuarantees``: an ordinary one, other correct designs, and subclasses with one mistake each."""
+
+import os
+import queue
+import sqlite3
+import time
+import uuid
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.check_files import write_check_file
+
+ROLES = {
+    "put": "def put(queue, job): return queue.put(job)",
+    "claim": "def claim(queue): return (job := queue.claim()) and (job.name, job)",
+    "ack": "def ack(queue, ticket): return queue.ack(ticket)",
+    "nack": "def nack(queue, ticket): return queue.nack(ticket)",
+    "extend": "def extend(queue, ticket): return queue.extend(ticket)",
+    "sweep": "def sweep(queue): return queue.sweep()",
+}
+
+
+def check_file(directory, cls, options="", extra=""):
+    """Write the check file of a queue, with a function for each role that it has."""
+    lines = [
+        f"import sys; sys.path.append({str(Path(__file__).parents[3])!r})",
+        "from fencepost import QueueGuarantees",
+        f"from {__name__} import {cls.__name__}",
+        f"MODEL = QueueGuarantees({options})",
+        f"def open(path): return {cls.__name__}(path)",
+        *(line for role, line in ROLES.items() if getattr(cls, role, None)),
+        extra,
+    ]
+    return write_check_file(directory, "\n".join(lines) + "\n")
+
+
+@dataclass
+class Job:
+    id: int
+    name: str
+    token: int
+
+
+class Ordinary:
+    lease_s = extension_s = 60
+    delay_s = 0
+    id_column = "id INTEGER PRIMARY KEY AUTOINCREMENT"
+    held = "id = :id AND status = 'running' AND token = :token"
+    ack_if = nack_if = extend_if = held
+    due = "status = 'queued' AND due <= :now"
+    order = "id"
+    expired = "status = 'running' AND until < :now"
+    requeued = after_expiry = "CASE WHEN attempts >= 3 THEN 'dead' ELSE 'queued' END"
+
+    def __init__(self, path):
+        self.worker = uuid.uuid4().hex
+        self.db = sqlite3.connect(path, isolation_level=None)
+        columns = "name, status DEFAULT 'queued', attempts DEFAULT 0, token DEFAULT 0, worker, born, due, began, until"
+        self.db.execute(f"CREATE TABLE IF NOT EXISTS jobs ({self.id_column}, {columns})")
+
+    def close(self):
+        self.db.close()
+
+    def run(self, sql, job=None, **values):
+        return self.db.execute(sql, {"now": time.time(), "worker": self.worker, **(vars(job) if job else {}), **values})
+
+    def put(self, name):
+        sql = f"INSERT INTO jobs (name, born, due) VALUES (:name, :now, :now + {self.delay_s})"
+        return self.run(sql, name=name).lastrowid
+
+    def claim(self):
+        return self.take(f"(SELECT id FROM jobs WHERE {self.due} ORDER BY {self.order} LIMIT 1)")
+
+    def take(self, job_id):
+        changes = f"attempts = attempts + 1, token = token + 1, began = :now, until = :now + {self.lease_s}"
+        sql = f"UPDATE jobs SET status = 'running', worker = :worker, {changes} WHERE id = {job_id}"
+        rows = self.run(f"{sql} RETURNING id, name, token").fetchall()
+        return Job(*rows[0]) if rows else None
+
+    def ack(self, job):
+        return self.run(f"UPDATE jobs SET status = 'done' WHERE {self.ack_if}", job).rowcount
+
+    def nack(self, job):
+        sql = f"UPDATE jobs SET status = {self.requeued}, due = :now + 5 * attempts WHERE {self.nack_if}"
+        return self.run(sql, job).rowcount
+
+    def extend(self, job):
+        return self.run(f"UPDATE jobs SET until = :now + {self.extension_s} WHERE {self.extend_if}", job).rowcount
+
+    def sweep(self):
+        return self.run(f"UPDATE jobs SET status = {self.after_expiry} WHERE {self.expired}").rowcount
+
+
+# Other correct designs
+
+
+class AcceptsLateAcks(Ordinary):
+    ack_if = "id = :id"
+
+
+class Silent(Ordinary):
+    def ack(self, job):
+        super().ack(job)
+
+    def nack(self, job):
+        super().nack(job)
+
+    def extend(self, job):
+        super().extend(job)
+
+
+class Raises(Ordinary):
+    def claim(self):
+        if job := super().claim():
+            return job
+        raise queue.Empty
+
+    def ack(self, job):
+        if not super().ack(job):
+            raise LookupError(job.id)
+
+    def nack(self, job):
+        if not super().nack(job):
+            raise LookupError(job.id)
+
+
+class ChangesTickets(Ordinary):
+    def extend(self, job):
+        sql = f"UPDATE jobs SET until = :now + 60, token = token + 1 WHERE {self.held}"
+        is_held = self.run(sql, job).rowcount == 1
+        job.token += 1 if is_held else -100
+        return is_held
+
+
+class FencesByWorker(Ordinary):
+    ack_if = nack_if = extend_if = "id = :id AND status = 'running' AND worker = :worker"
+
+
+class RunsOneJobAtATime(Ordinary):
+    due = f"{Ordinary.due} AND NOT EXISTS (SELECT 1 FROM jobs WHERE status = 'running')"
+    order = "id DESC"
+
+
+class ExtendsByLess(Ordinary):
+    extension_s = 10
+
+
+class DelaysNewJobs(Ordinary):
+    delay_s = 3
+
+
+class TellsWhetherItRetries(Ordinary):
+    def nack(self, job):
+        return super().nack(job) and job.token < 3
+
+
+class Expires(Ordinary):
+    lease_s = extension_s = 5
+    due = f"{Ordinary.due} AND :now < born + 600"
+
+
+class SweepsInClaim(Ordinary):
+    sweep = None
+
+    def claim(self):
+        job = super().claim()
+        Ordinary.sweep(self)
+        return job
+
+
+class SweepsInOpen(Ordinary):
+    sweep = None
+
+    def __init__(self, path):
+        super().__init__(path)
+        Ordinary.sweep(self)
+
+
+class RecoversInOpen(SweepsInOpen):
+    """It is correct only if one process uses it at a time."""
+
+    extend = None
+    expired = "status = 'running'"
+
+
+class Maildir:
+    """The name of a file says who holds its job, and until when."""
+
+    def __init__(self, path):
+        self.directory = Path(path)
+        self.directory.mkdir(exist_ok=True)
+
+    def put(self, name):
+        (self.directory / f"{name}.0").touch()
+
+    def claim(self):
+        for file in sorted(os.listdir(self.directory)):  # noqa: PTH208
+            name, until = file.split(".")
+            job = Job(0, name, token=int(time.time()) + 30)
+            if int(until) <= time.time() and self.rename(file, f"{name}.{job.token}"):
+                return job
+        return None
+
+    def ack(self, job):
+        (self.directory / f"{job.name}.{job.token}").unlink()
+
+    def rename(self, old, new):
+        try:
+            (self.directory / old).rename(self.directory / new)
+        except FileNotFoundError:
+            return False
+        return True
+
+
+# Mistakes that need no fault
+
+
+class NackChecksOnlyTheStatus(Ordinary):
+    nack_if = "id = :id AND status = 'running'"
+
+
+class NackChecksOnlyTheId(Ordinary):
+    nack_if = "id = :id"
+
+
+class ExtendChecksOnlyTheStatus(Ordinary):
+    extend_if = "id = :id AND status = 'running'"
+
+
+class HasNoFence(Ordinary):
+    ack_if = nack_if = extend_if = "id = :id AND status = 'running'"
+
+
+class SweepRevives(Ordinary):
+    expired = "status IN ('running', 'done') AND until < :now"
+
+
+class SweepIgnoresExtensions(Ordinary):
+    expired = "status = 'running' AND began + 60 < :now"
+
+
+class SweepTakesLiveLeases(Ordinary):
+    extend = nack = None
+    expired = "status = 'running'"
+
+
+class RetriesCrashesForever(Ordinary):
+    after_expiry = "'queued'"
+
+
+class NeverRecovers(Ordinary):
+    sweep = None
+
+
+class NackDropsTheJob(Ordinary):
+    requeued = "'dead'"
+
+
+class ReusesIds(Ordinary):
+    id_column = "id INTEGER PRIMARY KEY"
+    extend = nack = None
+
+    def ack(self, job):
+        return self.run("DELETE FROM jobs WHERE id = :id", job).rowcount
+
+
+# Mistakes that need a race or a fault
+
+
+class ClaimsInTwoSteps(Ordinary):
+    def claim(self):
+        rows = self.run(f"SELECT id FROM jobs WHERE {self.due}").fetchall()
+        return self.take(rows[0][0]) if rows else None
+
+
+class SweepsInTwoSteps(Ordinary):
+    def sweep(self):
+        for (job_id,) in self.run(f"SELECT id FROM jobs WHERE {self.expired}").fetchall():
+            self.run(f"UPDATE jobs SET status = {self.after_expiry} WHERE id = {job_id} AND status = 'running'")
+
+
+class ChecksThenNacks(Ordinary):
+    nack_if = "id = :id AND status = 'running'"
+
+    def nack(self, job):
+        return self.run(f"SELECT 1 FROM jobs WHERE {self.held}", job).fetchall() and super().nack(job)
+
+
+class SweepParksJobs(Ordinary):
+    def sweep(self):
+        for (job_id,) in self.run(f"UPDATE jobs SET status = 'moving' WHERE {self.expired} RETURNING id").fetchall():
+            self.run(f"UPDATE jobs SET status = {self.after_expiry} WHERE id = {job_id}")
+
+
+class SweepParksJobsAndHasNoFence(SweepParksJobs, HasNoFence):
+    pass

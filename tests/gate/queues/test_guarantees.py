@@ -1,0 +1,212 @@
+"""``QueueGuarantees`` on real queues. The rules themselves are tested in ``tests/model/test_queue_judge.py``."""
+
+import json
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.results import Check, Reproduction, Status
+from fencepost.gate.runner import Runner, RunSettings
+from tests.check_files import write_check_file
+from tests.gate.queues import leased
+
+pytestmark = pytest.mark.integration
+slow = pytest.mark.slow
+
+USUAL = "a lease of 60 s, a backoff of 5 s, 3 attempts"
+CORRECT = {
+    leased.Ordinary: USUAL,
+    leased.AcceptsLateAcks: USUAL,
+    leased.Silent: USUAL,
+    leased.Raises: USUAL,
+    leased.ChangesTickets: USUAL,
+    leased.FencesByWorker: USUAL,
+    leased.RunsOneJobAtATime: USUAL,
+    leased.DelaysNewJobs: USUAL,
+    leased.TellsWhetherItRetries: USUAL,
+    leased.SweepsInClaim: USUAL,
+    leased.ExtendsByLess: "a lease of 60 s, 10 s after an extend, a backoff of 5 s, 3 attempts",
+    leased.Expires: "a lease of 5 s, a backoff of 5 s, 3 attempts, a job expires after 600 s",
+    leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
+    leased.Maildir: "a lease of 30 s, 12 or more attempts",
+}
+
+
+def problems_of(runner, checks):
+    """Return the results that are neither passed nor skipped, by the name of the check."""
+    results = {check.name: runner.run(replace(check, effort=0.2)) for check in checks}
+    return {name: result for name, result in results.items() if result.status.is_problem}
+
+
+def named(cls):
+    return getattr(cls, "__name__", None)
+
+
+@slow
+@pytest.mark.parametrize("cls", CORRECT, ids=named)
+def test_a_correct_queue_is_measured_and_passes(cls, tmp_path):
+    with Runner(leased.check_file(tmp_path, cls)) as runner:
+        assert runner.guarantees.measured == CORRECT[cls]
+        assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "options", "culprits"),
+    [
+        (leased.NackChecksOnlyTheStatus, "", {"stale-nack": "nack"}),
+        (leased.NackChecksOnlyTheId, "", {"stale-nack": "nack", "ack-is-final": "nack"}),
+        (leased.NackChecksOnlyTheId, "waive='fence'", {"ack-is-final": "nack"}),
+        (leased.ExtendChecksOnlyTheStatus, "", {"stale-extend": "extend"}),
+        (leased.HasNoFence, "", {"stale-nack": "nack", "stale-extend": "extend"}),
+        (leased.HasNoFence, "waive='fence'", {}),
+        (leased.AcceptsLateAcks, "require='stale-ack'", {"stale-ack": "ack"}),
+        (leased.SweepRevives, "", {"ack-is-final": "sweep"}),
+        (leased.SweepIgnoresExtensions, "", {"extend-holds": "sweep"}),
+        (leased.SweepTakesLiveLeases, "", {"one-holder": "sweep", "holder-accepted": "ack"}),
+        (leased.RetriesCrashesForever, "", {"crash-uses-attempt": "sweep"}),
+        (leased.NeverRecovers, "", {"no-job-lost": "take"}),
+        (leased.NackDropsTheJob, "", {"no-job-lost": "nack"}),
+        (leased.NackDropsTheJob, "attempts=1", {}),
+        (leased.ReusesIds, "", {"no-job-lost": "ack"}),
+        (leased.Ordinary, "lease_s=60, attempts=3, require='stale-ack'", {}),
+        (leased.Ordinary, "attempts=2", {"as-stated": "nack"}),
+        (leased.Ordinary, "attempts=4", {"no-job-lost": "nack"}),
+        (leased.Ordinary, "lease_s=30", {"as-stated": "sweep"}),
+    ],
+    ids=named,
+)
+def test_a_mistake_breaks_its_guarantees_and_no_others(cls, options, culprits, tmp_path):
+    with Runner(leased.check_file(tmp_path, cls, options)) as runner:
+        problems = problems_of(runner, [each for each in runner.checks if each.technique in ("guarantees", "programs")])
+    findings = {result.finding.diagnostic.guarantee: result.finding for result in problems.values()}
+    assert {name: finding.diagnostic.location.function.split(".")[-1] for name, finding in findings.items()} == culprits
+    assert problems.keys() == {f"guarantees[{name}]" for name in culprits}
+    for name, finding in findings.items():
+        assert finding.reproduction is Reproduction.CONFIRMED
+        is_advice = name == "crash-uses-attempt"
+        assert problems[f"guarantees[{name}]"].status is (Status.WARNING if is_advice else Status.FAILED)
+
+
+@slow
+def test_a_lease_that_is_shorter_than_stated_gives_a_job_two_holders(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.Ordinary, "lease_s=75")) as runner:
+        assert "one-holder" in runner.guarantees.broken
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "check", "guarantee"),
+    [
+        (leased.ClaimsInTwoSteps, Check("interleave", "claim"), "one-holder"),
+        (leased.SweepsInTwoSteps, Check("interleave", "sweep"), "one-holder"),
+        (leased.ChecksThenNacks, Check("interleave", "nack"), "stale-nack"),
+        (leased.SweepParksJobs, Check("kill", "sweep"), "no-job-lost"),
+        (leased.SweepParksJobs, Check("power_cut", "1"), "no-job-lost"),
+        (leased.SweepParksJobsAndHasNoFence, Check("kill", "sweep"), "no-job-lost"),
+        (leased.RecoversInOpen, Check("interleave", "second open"), "one-holder"),
+    ],
+    ids=named,
+)
+def test_races_and_faults_name_the_guarantee(cls, check, guarantee, tmp_path):
+    with Runner(leased.check_file(tmp_path, cls)) as runner:
+        assert check in runner.checks
+        assert guarantee not in runner.guarantees.broken
+        result = runner.run(check)
+    assert result.status is Status.FAILED
+    assert result.finding.diagnostic.guarantee == guarantee
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+@slow
+def test_a_queue_without_leases_passes_if_it_is_alone(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.RecoversInOpen, extra="ALONE = True")) as runner:
+        assert runner.guarantees.measured == "no lease, a restart ends each claim, a backoff of 5 s, 3 attempts"
+        assert runner.guarantees.untried["stale-nack"] == "no job is taken away from a worker that is alive"
+        assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
+
+
+@slow
+def test_a_second_runner_takes_over_the_survey(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.HasNoFence)) as first:
+        path = leased.check_file(tmp_path, leased.Ordinary)  # so a survey of its own would differ
+        with Runner(path, RunSettings(survey=first.survey)) as second:
+            assert second.guarantees == first.guarantees
+            assert second.guarantees.broken == ["stale-extend", "stale-nack"]
+
+
+@slow
+@pytest.mark.parametrize(
+    ("extra", "message"),
+    [
+        ("del ack", r"ack\(\) is missing; write it like `def ack\(queue, ticket\): "),
+        ("def claim(queue, worker): pass", r"claim\(\) must take queue; write it like `def claim\(queue\): "),
+        ("def put(queue): pass", r"put\(\) must take queue and job; write it like"),
+        (
+            "def claim(queue): return queue.claim()",
+            r"returned Job\(.*must return None or a pair \(job, ticket\); write",
+        ),
+        ("def claim(queue): return (job := queue.claim()) and (job.id, job)", r"returns the job 1 after put\('a'\)"),
+        ("def claim(queue): queue.claim()", r"claim\(\) returns nothing after put\('a'\)"),
+        ("def put(queue, job): queue.put({job})", r"put\(\) raises ProgrammingError"),
+        ("def observe(path): pass", r"remove observe\(\)"),
+        ("MODEL = QueueGuarantees(waive='fenced')", "cannot waive 'fenced'; the choices are 'fence', "),
+    ],
+)
+def test_a_wrong_role_gets_the_line_to_write(extra, message, tmp_path):
+    with pytest.raises(ConfigError, match=message):
+        Runner(leased.check_file(tmp_path, leased.Ordinary, extra=extra))
+
+
+def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path):
+    path = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus, "waive='extend-holds'", "def fail(queue): pass")
+    command = [sys.executable, "-m", "fencepost", "gate", path.name, "-k", "guarantees"]
+    run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    output = " ".join(run.stdout.split())
+    assert run.returncode == 1
+    assert f"guarantees of mine.py measured: {USUAL}" in output
+    for row in ("one-holder kept", "stale-nack broken", "extend-holds waived", "as-stated not tried neither lease_s"):
+        assert row in output
+    assert 'if that is enough, write QueueGuarantees(waive="fence")' in output
+    assert "fail() is never called, since the roles are put, " in output
+
+    verdict = json.loads((tmp_path / "fencepost-results" / "verdict.json").read_text())
+    assert [failure["guarantee"] for failure in verdict["failures"]] == ["stale-nack"]
+    assert verdict["queues"][0]["guarantees"]["stale-nack"] == "broken"
+
+    reproducer = (
+        tmp_path / "fencepost-results" / next((tmp_path / "fencepost-results").glob("reproduce_*stale_nack.py"))
+    )
+    assert "time.sleep" not in reproducer.read_text()
+    assert subprocess.run([sys.executable, reproducer], capture_output=True, check=False).returncode == 1
+    reproducer.write_text(reproducer.read_text().replace("NackChecksOnlyTheStatus", "Ordinary"))
+    assert subprocess.run([sys.executable, reproducer], capture_output=True, check=False).returncode == 0
+
+
+ON_REDIS = """
+import redis.asyncio
+from fencepost import QueueGuarantees
+MODEL = QueueGuarantees()
+async def open(url): return redis.asyncio.Redis.from_url(url, decode_responses=True)
+async def close(r): await r.aclose()
+async def put(r, job): await r.rpush("jobs", job)
+async def claim(r):
+    for job in await r.lrange("jobs", 0, -1):
+        if await r.set(f"lease:{job}", 1, nx=True, ex=300):
+            return job, job
+async def ack(r, job): await r.lrem("jobs", 0, job)
+async def nack(r, job): await r.delete(f"lease:{job}")
+"""
+
+
+@slow
+def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
+    with Runner(write_check_file(tmp_path, ON_REDIS)) as runner:
+        assert runner.guarantees.measured == "a lease of 300 s, no backoff, 12 or more attempts"
+        finding = runner.run(Check("guarantees", "stale-nack")).finding
+    assert finding.reproduction is Reproduction.CONFIRMED
+    run = subprocess.run([sys.executable, "-c", "\n".join(finding.self_checking)], capture_output=True, check=False)
+    assert (run.returncode, run.stderr) == (1, b"")
