@@ -95,6 +95,8 @@ def test_a_breach_is_blamed_on_its_guarantee(name, history):
         f"{TAKEN_OVER}, nack 2 yes, claim 3 a, {PATIENCE}",
         f"{TAKEN_OVER}, nack 2 yes, claim 3 a, nack 3 no",
         f"put a, put b, {PATIENCE} a, claim 10",
+        f"{HELD}, claim 1, ack 1 yes, {PATIENCE}",
+        f"{HELD}, ack 1 yes, put b, claim 1 b, ack 1 yes, {PATIENCE}",
     ],
 )
 def test_what_no_guarantee_forbids_is_allowed(history):

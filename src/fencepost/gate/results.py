@@ -172,6 +172,8 @@ class Finding:
     """The directories of the project from which the reproducer imports, relative to the working directory."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
+    also_broken: list[str] = field(default_factory=list)
+    """Further guarantees of a queue that other trials of the same check have broken."""
     self_checking: list[str] = field(default_factory=list)
     """``Result.reproducer``, with an exit status that says whether it has shown the bug. Empty if that has one."""
     script: list[str] = field(default_factory=list)

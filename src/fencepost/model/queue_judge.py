@@ -349,13 +349,13 @@ class QueueJudge(Model):
         return (None, Raised(self.habits.empty_error)) if self.habits.empty_error else (None,)
 
     def _claims(self, state: State, ticket: Ticket) -> Iterator[_Outcome]:
-        # A killed claim may have had the same ticket. From now on, that stands for the object of this claim.
-        state = tuple(job._replace(tickets=_sorted(*set(job.tickets) - {ticket})) for job in state)
-        for job in state:
-            yield _Outcome(_with(state, self._claimed(job, ticket)), job.name, self._broken_by_handing_out(job))
+        # A killed claim, or an earlier drain, may have had the same ticket. It now stands for the new object.
+        renewed = tuple(job._replace(tickets=_but(ticket, job.tickets), spent=_but(ticket, job.spent)) for job in state)
+        for job in renewed:
+            yield _Outcome(_with(renewed, self._claimed(job, ticket)), job.name, self._broken_by_handing_out(job))
         for result in self._no_job:
             yield _Outcome(state, result, self._broken_by_finding_nothing(state))
-        yield _Outcome(state, _UnknownJob("job", tuple(job.name for job in state)), (ONLY_WHAT_WAS_PUT,))
+        yield _Outcome(renewed, _UnknownJob("job", tuple(job.name for job in state)), (ONLY_WHAT_WAS_PUT,))
 
     def _claimed(self, job: Job, ticket: Ticket) -> Job:
         is_promising = job.status is not Status.UNDEFINED and job.life_s > 0
@@ -410,7 +410,7 @@ class QueueJudge(Model):
             return _each(job if role is Role.EXTEND else job.released()._replace(status=Status.UNDEFINED), ANY_ANSWER)
         is_stale = job.holder != ticket
         if role is not Role.EXTEND:
-            job = job._replace(tickets=_sorted(*set(job.tickets) - {ticket}), spent=_sorted(*job.spent, ticket))
+            job = job._replace(tickets=_but(ticket, job.tickets), spent=_sorted(*job.spent, ticket))
         if job.status is Status.DONE and is_stale and role is Role.EXTEND:
             return _each(job, DENIALS) + _each(job, [True], STALE_EXTEND)
         if job.status is not Status.OPEN:
@@ -460,6 +460,10 @@ def _with(state: State, changed: Job) -> State:
 def _sorted(*tickets: Ticket) -> tuple[Ticket, ...]:
     """Sorted, so that the order of concurrent claims does not make otherwise equal states differ."""
     return tuple(sorted(tickets))
+
+
+def _but(ticket: Ticket, tickets: Iterable[Ticket]) -> tuple[Ticket, ...]:
+    return tuple(other for other in tickets if other != ticket)
 
 
 def _without_step(todo: Calls, call: Call) -> Calls:

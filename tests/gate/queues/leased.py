@@ -294,3 +294,13 @@ class SweepParksJobs(Ordinary):
 
 class SweepParksJobsAndHasNoFence(SweepParksJobs, HasNoFence):
     pass
+
+
+class ClaimsInTwoStepsAndRaises(Ordinary):
+    """The first race that goes wrong raises an exception. A later one gives the job two holders."""
+
+    def claim(self):
+        rows = self.run(f"SELECT id FROM jobs WHERE {self.due}").fetchall()
+        if rows and not self.run(f"SELECT id FROM jobs WHERE {self.due}").fetchall():
+            raise LookupError(rows)
+        return self.take(rows[0][0]) if rows else None

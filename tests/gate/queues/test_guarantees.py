@@ -118,7 +118,16 @@ def test_races_and_faults_name_the_guarantee(cls, check, guarantee, tmp_path):
         result = runner.run(check)
     assert result.status is Status.FAILED
     assert result.finding.diagnostic.guarantee == guarantee
+    assert not result.finding.without_fault
     assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+@slow
+def test_a_race_that_raises_does_not_hide_a_second_holder(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.ClaimsInTwoStepsAndRaises)) as runner:
+        finding = runner.run(Check("interleave", "claim")).finding
+    assert finding.diagnostic.guarantee == "one-holder"
+    assert "no-exceptions" in finding.also_broken
 
 
 @slow

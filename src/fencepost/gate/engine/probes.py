@@ -90,6 +90,8 @@ class Drain(Probes):
     def make(self, invoker: Invoker, call_log: CallLog, client: int = 0) -> list[Operation]:
         """Make the calls, except for a claim right after one that has found nothing. ``client`` is the first worker."""
         tickets = dict(call_log.tickets)
+        own = {call.ticket for call in self.calls}  # the trial may have repeated the calls of an earlier drain
+        call_log.tickets = {ticket: value for ticket, value in tickets.items() if ticket not in own}
         direction = -1 if client < 0 else 1  # the clients of the trial have no negative numbers
         operations = []
         is_empty = False

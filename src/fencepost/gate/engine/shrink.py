@@ -16,6 +16,7 @@ from fencepost.model.queue_habits import wait
 from fencepost.model.queue_judge import QueueJudge
 
 PAIR_WINDOW = 6  # pairs are tried only among the last calls, as their number grows with the square
+MAX_SHRUNK_CALLS = 36  # a longer story of a queue uses up the attempts of a job, and needs nearly all of its calls
 
 
 def shrink_calls(session: Session, operations: Sequence[Operation]) -> Violation | None:
@@ -62,13 +63,17 @@ def _shrink_with_drain(session: Session, judge: QueueJudge, violation: Violation
     operations = _renumbered(judge, violation.operations)
     if (plain := replay(operations)) is None:  # it takes the new handles of a drain
         return violation
-    _, shrunk = _remove_calls(replay, operations, plain)
+    if len(operations) > MAX_SHRUNK_CALLS:
+        return plain
+    may_reuse = session.storage.kind is not None and session.reuse.is_allowed  # opening takes long only on a server
+    with session.reuse.on_reused_handles() if may_reuse else session.reuse.on_new_handles():
+        _, shrunk = _remove_calls(replay, operations, plain)
     operations = _renumbered(judge, shrunk.operations)
     longest = wait(judge.habits.long_s)
     quicker = [
         replace(each, call=min(each.call, longest)) if each.call.function == WAIT else each for each in operations
     ]
-    return replay(quicker) or replay(operations) or shrunk
+    return replay(quicker) or replay(operations) or plain
 
 
 def _renumbered(judge: QueueJudge, operations: Sequence[Operation]) -> list[Operation]:

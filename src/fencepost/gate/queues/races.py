@@ -7,11 +7,24 @@ what remains of that goes to more preemptions.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from fencepost.gate.engine.clients import SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.queues.situations import PUT_A, PUT_B, T1, T2, Situation, claim, present, scenario_of, situations
+from fencepost.gate.queues.breaches import Breaches, collecting_breaches
+from fencepost.gate.queues.situations import (
+    PUT_A,
+    PUT_B,
+    T1,
+    T2,
+    Situation,
+    claim,
+    present,
+    roles_with_work,
+    scenario_of,
+    situations,
+)
 from fencepost.gate.results import Priority
 from fencepost.gate.stats import TOTAL, Stat
 from fencepost.gate.target.target import Target
@@ -47,13 +60,13 @@ class QueueRaces(Technique):
     def parts(self, target: Target) -> Sequence[str]:
         if target.options.single_client:
             return []
-        roles = [role.value for role in ROLES_BY_PRIORITY if role in target.model.operations]
+        roles = [role.value for role in ROLES_BY_PRIORITY if role in roles_with_work(target)]
         return [*roles, *([SECOND_OPEN] if target.recovered_parts else [])]
 
     def run(self, context: CheckContext) -> None:
         judge = context.target.judge
         assert judge
-        with context.session:
+        with context.session, collecting_breaches(context) as breaches:
             if context.part == SECOND_OPEN:
                 _check_second_open(context, judge)
                 return
@@ -63,11 +76,15 @@ class QueueRaces(Technique):
             context.stats[TOTAL] += len(starts)
             scenarios = [(each, scenario_of(judge, each.prefix, call)) for each, call in starts]
             reached = [(each, scenario) for each, scenario in scenarios if context.set_up(scenario)]
-            interleave.with_explorer(context, lambda explorer: _explore(context, explorer, judge, reached))
+            interleave.with_explorer(context, lambda explorer: _explore(context, explorer, breaches, judge, reached))
 
 
 def _explore(
-    context: CheckContext, explorer: Explorer, judge: QueueJudge, scenarios: Sequence[tuple[Situation, Scenario]]
+    context: CheckContext,
+    explorer: Explorer,
+    breaches: Breaches,
+    judge: QueueJudge,
+    scenarios: Sequence[tuple[Situation, Scenario]],
 ) -> None:
     likely = [_race(scenario, rivals) for each, scenario in scenarios for rivals in _competitors(each, scenario.call)]
     others = [
@@ -77,10 +94,11 @@ def _explore(
     context.stats[RACES_LEFT] = 0  # the explorer may have had to start over
     for race in [*likely, *others]:
         if explorer.spent < budget:
-            explorer.explore(race, ONE_PREEMPTION)
+            breaches.run(partial(explorer.explore, race, ONE_PREEMPTION))
         else:
             context.stats[RACES_LEFT] += 1
-    explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
+    if not breaches.found:
+        explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
 
 
 def _competitors(situation: Situation, call: Call) -> Iterator[Calls]:

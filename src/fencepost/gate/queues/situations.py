@@ -15,7 +15,7 @@ from fencepost.model.base import RESTART, WAIT, Call, Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.queries import steps
 from fencepost.model.queue_guarantees import TICKET_ROLES, Role
-from fencepost.model.queue_habits import POLL, Calls
+from fencepost.model.queue_habits import POLL, SWEEP, Calls, wait
 from fencepost.model.queue_judge import JOB_NAMES, QueueJudge, State
 
 T1, T2, T3 = Ticket(1), Ticket(2), Ticket(3)
@@ -58,6 +58,12 @@ def situations(judge: QueueJudge) -> Iterator[Situation]:
             yield Situation(situation.prefix, calls, situation.takeover)
 
 
+def roles_with_work(target: Target) -> set[str]:
+    """Return the roles that have work to do in some situation."""
+    assert target.judge
+    return {call.function for situation in situations(target.judge) for call in situation.calls}
+
+
 def _all_situations(judge: QueueJudge) -> Iterator[Situation]:
     habits = judge.habits
     waiting = (PUT_A, *habits.after_put)
@@ -65,9 +71,10 @@ def _all_situations(judge: QueueJudge) -> Iterator[Situation]:
     both_held = (*held, PUT_B, *habits.after_put, claim(T2))
 
     yield from _on_the_way((PUT_A,), habits.after_put, T1)
-    if habits.after_crash is not None:
-        late_calls = uses_of(T1, judge) if habits.has_takeovers else ()
-        yield from _on_the_way(held, habits.after_crash, T2, late_calls, first_step=1)
+    late_calls = uses_of(T1, judge) if habits.has_takeovers else ()
+    yield from _on_the_way(held, habits.after_crash or (), T2, late_calls, first_step=1)
+    if SWEEP in habits.chores and SWEEP not in (habits.after_crash or ()):  # a claim needs no sweep, or none helps
+        yield Situation((*held, wait(habits.long_s)), (SWEEP, *late_calls), (claim(T2),))
     takeover = (*habits.after_crash, claim(T2)) if habits.after_crash and habits.has_takeovers else ()
     yield Situation(held, uses_of(T1, judge), takeover)
     yield Situation((), (PUT_A,), (*habits.after_put, claim(T1)))

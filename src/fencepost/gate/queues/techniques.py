@@ -2,16 +2,18 @@
 
 import math
 from collections.abc import Iterable, Sequence
+from functools import partial
 from itertools import islice
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
 from fencepost.gate.building_blocks.random_programs import run_random_programs
 from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.queues.breaches import collecting_breaches
 from fencepost.gate.queues.races import QueueRaces
+from fencepost.gate.queues.situations import roles_with_work
 from fencepost.gate.queues.stories import Stories
 from fencepost.gate.queues.survey import Survey
-from fencepost.gate.results import SHORT
 from fencepost.gate.stats import TOTAL
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique, Untried
@@ -49,7 +51,7 @@ def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique
 
 class _KillOfEachRole(Kill):
     def parts(self, target: Target) -> Sequence[str]:
-        return [part for part in super().parts(target) if part != SHORT]  # the others are hardly longer
+        return [part for part in super().parts(target) if part in (*roles_with_work(target), FIRST_OPEN)]
 
     def run(self, context: CheckContext) -> None:
         if context.part == FIRST_OPEN:
@@ -58,9 +60,9 @@ class _KillOfEachRole(Kill):
         scenarios = sorted(context.exploration.scenarios_of(context.part), key=lambda scenario: len(scenario.prefix))
         context.stats[TOTAL] += len(scenarios)
         limit = math.ceil(KILLED_SCENARIOS.get(context.part, 2) * max(1, context.effort))
-        with context.session:
+        with context.session, collecting_breaches(context) as breaches:
             for scenario in islice(filter(context.set_up, scenarios), limit):
-                self.run_scenario(context, scenario)
+                breaches.run(partial(self.run_scenario, context, scenario))
         note_missing_failpoints(context)
 
 

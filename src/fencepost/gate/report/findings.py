@@ -31,6 +31,7 @@ def result_of_violation(
     finding = Finding(
         diagnostic=diagnostic,
         clauses=citations(clauses),
+        also_broken=list(violation.also_broken),
         state=list(violation.state),
         files=dict(violation.files),
         without_fault=without_fault,

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from fencepost.gate.report.outcomes import CheckOutcome
-from fencepost.gate.results import GuaranteeTable, Status
+from fencepost.gate.results import GuaranteeTable
 from fencepost.model.queue_guarantees import GUARANTEES
 
 
@@ -43,8 +43,8 @@ def summarize(
     file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome], *, ran_all_checks: bool
 ) -> QueueSummary:
     """Combine what was known when a file was loaded with what its checks have found."""
-    results = [outcome.result for outcome in outcomes if outcome.file == file]
-    broken = {*table.broken, *(result.finding.diagnostic.guarantee for result in results if result.finding)}
+    findings = [outcome.result.finding for outcome in outcomes if outcome.file == file and outcome.result.finding]
+    broken = set(table.broken).union(*({finding.diagnostic.guarantee, *finding.also_broken} for finding in findings))
     rows = []
     for guarantee in GUARANTEES:
         name = guarantee.name
@@ -60,6 +60,11 @@ def summarize(
     caveat = ""
     if not ran_all_checks:
         caveat = "not all checks have run, so a guarantee that is kept here may still be broken by a race or a fault"
-    elif any(result.status.is_problem and result.status is not Status.WARNING for result in results if result.writer):
-        caveat = "a check stops at its first finding, so a race or a fault may break further guarantees"
+    elif any(outcome.file == file and _has_stopped_early(outcome) for outcome in outcomes):
+        caveat = "a check has ended at an error that breaks no guarantee, and may not have tried all"
     return QueueSummary(file, table.measured, rows, caveat)
+
+
+def _has_stopped_early(outcome: CheckOutcome) -> bool:
+    finding = outcome.result.finding
+    return outcome.result.status.is_problem and not (finding and finding.diagnostic.guarantee)

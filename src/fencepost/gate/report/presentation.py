@@ -65,6 +65,9 @@ def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]
     """Return the notes, the violated clauses and the help of a finding."""
     diagnostic = finding.diagnostic
     remarks = [Remark("note", note) for note in diagnostic.notes]
+    if finding.also_broken:
+        text = f"this check has also broken {listed(finding.also_broken)}; it shows how once this finding is gone"
+        remarks.append(Remark("note", text))
     if finding.is_contradicted:
         remarks.append(Remark("note", CONTRADICTED))
     if finding.followed_variant:

@@ -183,6 +183,7 @@ class CheckJob(ChildJob[CheckReport]):
                 post_internal_error(error, f"while shrinking a finding of {self.check.name}")
             return None
         if simpler is not None:
+            simpler.also_broken = violation.also_broken
             return self._report_violation(simpler, without_fault=needs_no_fault)
         return None
 

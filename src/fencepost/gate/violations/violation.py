@@ -106,6 +106,8 @@ class Violation(Exception):
     """The operations with their times, for checking against variants of the model. None if no variant can help."""
     guarantee: Guarantee | None = None
     """The guarantee that is broken, if the model is a ``QueueJudge`` and a result is wrong."""
+    also_broken: Sequence[str] = ()
+    """The names of the guarantees that other trials of the same check have broken."""
     observation: str = ""
     """The ``repr`` of what ``observe`` returned, if the reproducer should end by showing it."""
     has_untraced_statements: bool = False
