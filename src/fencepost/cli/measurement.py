@@ -86,6 +86,7 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
 def _load(file: Path) -> Target:
     """Load the file once, for all turns of this process."""
     target = _until_exit().enter_context(loaded_target(file, undo_patches=False))
+    target.require_exact_model()
     if isinstance(target.storage, ServerStorage) and target.storage.is_ours:
         post(
             Topic.WARNING,

@@ -33,6 +33,10 @@ class Wildcard:
         return f"some {self.type_name}"
 
 
+class AnyAnswer(Wildcard):
+    """A result that a model tolerates, such as any exception. A report does not list it among the expected ones."""
+
+
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class AnyScalar(Wildcard):
     """The wildcard for a ``Scalar``."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from fencepost.model.base import WAIT, Call, Model, Step
+from fencepost.model.comparison import AnyAnswer
 
 T = TypeVar("T")
 
@@ -15,6 +16,11 @@ T = TypeVar("T")
 def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
     """Apply the call to the model, and return each pair of a new state and a result that the model allows."""
     return model._steps(state, call)  # noqa: SLF001 - private only to keep the name free for operations
+
+
+def expected_results(model: Model, state: Any, call: Call) -> list[object]:
+    """Return the results of a call that a report can offer as correct."""
+    return [result for _, result in steps(model, state, call) if not isinstance(result, AnyAnswer)]
 
 
 def splits(model: Model, state: Any, call: Call) -> Sequence[tuple[Any, Call]]:

@@ -178,7 +178,7 @@ class QueueGuarantees:
     - ``ack(queue, ticket)`` marks the job as done.
     - ``nack(queue, ticket)``, which is optional, gives the job back for another attempt.
     - ``extend(queue, ticket)``, which is optional, renews the lease.
-    - ``sweep(queue)``, which is optional, does all periodic work, such as putting back the jobs whose lease has expired.
+    - ``sweep(queue)``, which is optional, does all periodic work, such as putting back expired jobs.
 
     A function that takes a ticket returns a true value if the queue has accepted it, and None if the queue does not
     say. Any other value, and any exception, is a refusal.

@@ -9,8 +9,8 @@ those whose waiver would let the history pass.
 
 Invariants:
 
-- A state understates what is owed. ``lease_s`` is time that a lease *surely* has left, ``used`` the *most* attempts that
-  can have been counted. A queue may therefore hand jobs out in any order, late, or with any backoff.
+- A state understates what is owed. ``lease_s`` is the time that a lease *surely* has left, ``used`` the *most* attempts
+  that can have been counted. A queue may therefore hand jobs out in any order, late, or with any backoff.
 - If a call does not tell its caller what it has done, both states remain, and later results decide between them.
 - "No job is lost" cannot fail in finite time. It becomes a matter of one result through ``Job.todo``: the waits, chores
   and claims after which the job must be back. The ``drain`` that ends each trial makes all of them.
@@ -23,10 +23,10 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeVar
 
 from fencepost.model.base import LOCKED, RESTART, WAIT, Call, Model, Raised, Step, Ticket
-from fencepost.model.comparison import Wildcard
+from fencepost.model.comparison import AnyAnswer, Wildcard
 from fencepost.model.history import Operation
 from fencepost.model.linearizability import final_states
 from fencepost.model.queue_guarantees import (
@@ -59,10 +59,6 @@ SURE_SHARE = 0.95  # of a lease or a life; calls take time, too, and a clock may
 SHORT_SHARE = 2 / 3  # a lease outlasts one short wait, but not two
 OVERDUE_SHARE = 1.5  # a lease that is this much longer than stated is no matter of rounding, or of a short backoff
 ASSUMED_LEASE_S = 30  # for a queue that never takes a job back
-
-
-class AnyAnswer(Wildcard):
-    """Stands for many results. A report does not list it among the expected ones."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -126,12 +122,13 @@ class Job(NamedTuple):
 
 
 State = tuple[Job, ...]
+AfterT = TypeVar("AfterT", State, Job)
 
 
-class _Outcome(NamedTuple):
-    """Something that a call can do: the state or the job afterwards, the result, and the guarantees that this breaks."""
+class _Outcome(NamedTuple, Generic[AfterT]):
+    """What a call can do: the state or the job afterwards, the result, and the guarantees that this breaks."""
 
-    after: State | Job
+    after: AfterT
     result: object
     breaks: tuple[Guarantee, ...] = ()
 
@@ -159,7 +156,7 @@ class QueueJudge(Model):
         return replace(self, reported=self.reported | frozenset(guarantees))
 
     def breaches(self, history: Sequence[Operation], initial: Collection[State] | None = None) -> tuple[Guarantee, ...]:
-        """Return the fewest guarantees whose waiver lets a history pass. Specific ones are preferred, and come first."""
+        """Return the fewest guarantees whose waiver lets a history pass. Specific ones come first."""
         kept = [guarantee for guarantee in reversed(GUARANTEES) if guarantee not in self.waived]
         if final_states(self, history, initial):
             return ()
@@ -310,7 +307,7 @@ class QueueJudge(Model):
     def _known_steps(self) -> dict[tuple[State, Call], Sequence[Step]]:
         return {}
 
-    def _outcomes(self, state: State, call: Call) -> Iterator[_Outcome]:
+    def _outcomes(self, state: State, call: Call) -> Iterator[_Outcome[State]]:
         if call.function in TICKET_ROLES:
             yield from self._uses_of_ticket(state, Role(call.function), *call.arguments)
             return
@@ -348,7 +345,7 @@ class QueueJudge(Model):
         """The results with which a claim says that it has found nothing."""
         return (None, Raised(self.habits.empty_error)) if self.habits.empty_error else (None,)
 
-    def _claims(self, state: State, ticket: Ticket) -> Iterator[_Outcome]:
+    def _claims(self, state: State, ticket: Ticket) -> Iterator[_Outcome[State]]:
         # A killed claim, or an earlier drain, may have had the same ticket. It now stands for the new object.
         renewed = tuple(job._replace(tickets=_but(ticket, job.tickets), spent=_but(ticket, job.spent)) for job in state)
         for job in renewed:
@@ -395,16 +392,15 @@ class QueueJudge(Model):
             return (AS_STATED,)
         return ()
 
-    def _uses_of_ticket(self, state: State, role: Role, ticket: Ticket) -> Iterator[_Outcome]:
+    def _uses_of_ticket(self, state: State, role: Role, ticket: Ticket) -> Iterator[_Outcome[State]]:
         job = next((job for job in state if ticket in (*job.tickets, *job.spent)), None)
         if job is None:  # the claim has broken a guarantee that is waived
             yield from _each(state, ANY_ANSWER)
             return
         for outcome in self._answers(job._replace(todo=self._patience, until_due=None), role, ticket):
-            assert isinstance(outcome.after, Job)
-            yield outcome._replace(after=_with(state, outcome.after))
+            yield _Outcome(_with(state, outcome.after), outcome.result, outcome.breaks)
 
-    def _answers(self, job: Job, role: Role, ticket: Ticket) -> list[_Outcome]:
+    def _answers(self, job: Job, role: Role, ticket: Ticket) -> list[_Outcome[Job]]:
         """Return what can become of a job, and what its worker can be told."""
         if ticket in job.spent:  # a heartbeat may well overlap the end of its own job
             return _each(job if role is Role.EXTEND else job.released()._replace(status=Status.UNDEFINED), ANY_ANSWER)
@@ -426,7 +422,7 @@ class QueueJudge(Model):
         taken_away = self._accepted(job, role, ticket).released()
         return ignored + _each(taken_away._replace(holder=job.holder), ACCEPTANCES, STALE_GUARANTEES[role])
 
-    def _answers_to_holder(self, job: Job, role: Role, ticket: Ticket) -> list[_Outcome]:
+    def _answers_to_holder(self, job: Job, role: Role, ticket: Ticket) -> list[_Outcome[Job]]:
         accepted = self._accepted(job._replace(failures=job.failures + (role is Role.NACK)), role, ticket)
         # Some queues return whether the job will be tried again.
         is_last_failure = role is Role.NACK and accepted.used >= self._attempts_owed(accepted)
@@ -446,10 +442,10 @@ class QueueJudge(Model):
 
 def rounded(seconds: float) -> float:
     """Return a duration that reads well: 40 for 40.2, and 0.67 for 0.666."""
-    return round(seconds) if seconds >= 10 else round(seconds, 2)  # noqa: PLR2004 - from there on, it is off by 5% at most
+    return round(seconds) if seconds >= 10 else round(seconds, 2)
 
 
-def _each(after: State | Job, results: Iterable[object], *breaks: Guarantee) -> list[_Outcome]:
+def _each(after: AfterT, results: Iterable[object], *breaks: Guarantee) -> list[_Outcome[AfterT]]:
     return [_Outcome(after, result, breaks) for result in results]
 
 

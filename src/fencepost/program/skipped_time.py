@@ -62,6 +62,6 @@ def skip_time(seconds: float, *, on_server: bool = False) -> None:
     clock = control_time()
     clock.skip(seconds)
     if on_server and clock_file:
-        with open(clock_file, "r+b", buffering=0) as file:  # noqa: PTH123 - a single write, which a reader sees whole
+        with open(clock_file, "r+b", buffering=0) as file:
             file.write(f"{clock.offset_s:+.3f}".ljust(30).encode() + b"\n")
         time.sleep(SERVER_CATCH_UP_S)

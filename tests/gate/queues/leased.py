@@ -1,4 +1,4 @@
-"""Lease queues for ``QueueGuarantees``: an ordinary one, other correct designs, and subclasses with one mistake each."""
+"""Lease queues for ``QueueGuarantees``: an ordinary one, other correct designs, and some with one mistake."""
 
 import os
 import queue
@@ -194,7 +194,7 @@ class Maildir:
         (self.directory / f"{name}.0").touch()
 
     def claim(self):
-        for file in sorted(os.listdir(self.directory)):  # noqa: PTH208
+        for file in sorted(os.listdir(self.directory)):
             name, until = file.split(".")
             job = Job(0, name, token=int(time.time()) + 30)
             if int(until) <= time.time() and self.rename(file, f"{name}.{job.token}"):

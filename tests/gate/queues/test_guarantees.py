@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -39,6 +40,11 @@ def problems_of(runner, checks):
     """Return the results that are neither passed nor skipped, by the name of the check."""
     results = {check.name: runner.run(replace(check, effort=0.2)) for check in checks}
     return {name: result for name, result in results.items() if result.status.is_problem}
+
+
+def python(*arguments, directory=None):
+    command = [sys.executable, *arguments]
+    return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
 
 
 def named(cls):
@@ -139,6 +145,16 @@ def test_a_queue_without_leases_passes_if_it_is_alone(tmp_path):
 
 
 @slow
+@pytest.mark.parametrize("file", ["shipped_sqlite.py", "shipped_postgres.py"])
+def test_a_shipped_queue_keeps_every_guarantee(file):
+    with Runner(Path(__file__).parents[3] / "examples" / "queues" / file) as runner:
+        assert runner.guarantees.measured == "a lease of 3 s, a backoff of 1 s, 3 attempts, a job expires after 60 s"
+        assert runner.guarantees.waived == []
+        assert set(runner.guarantees.untried.values()) == {"there is no extend()"}
+        assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
+
+
+@slow
 def test_a_second_runner_takes_over_the_survey(tmp_path):
     with Runner(leased.check_file(tmp_path, leased.HasNoFence)) as first:
         path = leased.check_file(tmp_path, leased.Ordinary)  # so a survey of its own would differ
@@ -172,8 +188,7 @@ def test_a_wrong_role_gets_the_line_to_write(extra, message, tmp_path):
 
 def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path):
     path = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus, "waive='extend-holds'", "def fail(queue): pass")
-    command = [sys.executable, "-m", "fencepost", "gate", path.name, "-k", "guarantees"]
-    run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    run = python("-m", "fencepost", "gate", path.name, "-k", "guarantees", directory=tmp_path)
     output = " ".join(run.stdout.split())
     assert run.returncode == 1
     assert f"guarantees of mine.py measured: {USUAL}" in output
@@ -186,13 +201,11 @@ def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path)
     assert [failure["guarantee"] for failure in verdict["failures"]] == ["stale-nack"]
     assert verdict["queues"][0]["guarantees"]["stale-nack"] == "broken"
 
-    reproducer = (
-        tmp_path / "fencepost-results" / next((tmp_path / "fencepost-results").glob("reproduce_*stale_nack.py"))
-    )
+    (reproducer,) = (tmp_path / "fencepost-results").glob("reproduce_*stale_nack.py")
     assert "time.sleep" not in reproducer.read_text()
-    assert subprocess.run([sys.executable, reproducer], capture_output=True, check=False).returncode == 1
+    assert python(reproducer).returncode == 1
     reproducer.write_text(reproducer.read_text().replace("NackChecksOnlyTheStatus", "Ordinary"))
-    assert subprocess.run([sys.executable, reproducer], capture_output=True, check=False).returncode == 0
+    assert python(reproducer).returncode == 0
 
 
 ON_REDIS = """
@@ -217,5 +230,20 @@ def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
         assert runner.guarantees.measured == "a lease of 300 s, no backoff, 12 or more attempts"
         finding = runner.run(Check("guarantees", "stale-nack")).finding
     assert finding.reproduction is Reproduction.CONFIRMED
-    run = subprocess.run([sys.executable, "-c", "\n".join(finding.self_checking)], capture_output=True, check=False)
-    assert (run.returncode, run.stderr) == (1, b"")
+    run = python("-c", "\n".join(finding.self_checking))
+    assert (run.returncode, run.stderr) == (1, "")
+
+
+@slow
+def test_chaos_says_which_guarantees_it_leaves_out(tmp_path):
+    path = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus)
+    run = python("-m", "fencepost", "chaos", path.name, "--minutes", "0.01", "--technique", "kill", directory=tmp_path)
+    assert "stale-nack is broken even without a fault, so it is not checked here" in " ".join(run.stdout.split())
+
+
+@slow
+@pytest.mark.parametrize("command", ["explore", "bench"])
+def test_a_command_that_needs_an_exact_model_says_so(command, tmp_path):
+    run = python("-m", "fencepost", command, leased.check_file(tmp_path, leased.Ordinary), directory=tmp_path)
+    assert run.returncode == 2
+    assert "only `fencepost gate` and `fencepost chaos` can use QueueGuarantees" in " ".join(run.stderr.split())

@@ -13,7 +13,7 @@ from fencepost.model.base import LOCKED
 from fencepost.model.comparison import same_result
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import ANYTHING, final_states
-from fencepost.model.queries import steps
+from fencepost.model.queries import expected_results, steps
 
 
 class Counterfactuals:
@@ -65,7 +65,7 @@ class Counterfactuals:
             states |= {after for state in states for other in race for after in self._successors(state, other)}
         correct: list[object] = []
         for state in sorted(states, key=repr):
-            for _, result in steps(self._model, state, call.operation.call):
+            for result in expected_results(self._model, state, call.operation.call):
                 is_new = not any(same_result(result, known) for known in correct)
                 if is_new and self._explains(self._with_result(call, result)):
                     correct.append(result)
@@ -81,7 +81,9 @@ class Counterfactuals:
         *earlier, last = self._history
         strict = [replace(operation, contended=False) for operation in earlier if operation.result != LOCKED]
         states = final_states(self._model, strict) - {ANYTHING}
-        return [result for state in sorted(states, key=repr) for _, result in steps(self._model, state, last.call)]
+        return [
+            result for state in sorted(states, key=repr) for result in expected_results(self._model, state, last.call)
+        ]
 
     def writing_probes(self, count: int) -> list[Operation]:
         """Return the probes that changed the state. The history ends with ``count`` probes, and the last one failed."""

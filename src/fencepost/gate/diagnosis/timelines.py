@@ -43,7 +43,7 @@ def timeline_of(
 ) -> list[Entry]:
     builder = _Builder(evidence, conclusion, locator)
     episodes = list(evidence.episodes)
-    shown = MAX_EPISODES_OF_QUEUE if evidence.violation.guarantee else MAX_EPISODES
+    recent = MAX_EPISODES_OF_QUEUE if evidence.violation.guarantee else MAX_EPISODES
     if builder.shows_opening:
         episodes.insert(0, Episode([evidence.opening]))
 
@@ -55,7 +55,7 @@ def timeline_of(
     entries = []
     left_out = 0
     for number, episode in enumerate(episodes):
-        is_recent = any(end - shown <= number < end for end in ends)
+        is_recent = any(end - recent <= number < end for end in ends)
         if not is_recent and not any(map(builder.is_detailed, episode.calls)):
             left_out += len(episode.calls)
             continue

@@ -49,6 +49,7 @@ class Observer:
         self._activity = activity
         self._call_log = call_log
         self._cache: dict[Hashable, object] = {}
+        self._allowed: dict[tuple[object, Probes], Sequence[Any]] = {}
 
     def probes_for(self, states: Collection[Any]) -> Probes:
         """Return the probes that can be made now, with the objects that calls have returned, in any of these states."""
@@ -86,7 +87,10 @@ class Observer:
         """Return whether an observation is correct in one of these states."""
         if isinstance(probes, Drain):
             return bool(final_states(probes.judge, probes.history(observation), states))
-        return any(observation in self.allowed_in(state, probes) for state in states)
+        for state in states:
+            if (state, probes) not in self._allowed:
+                self._allowed[state, probes] = self.allowed_in(state, probes)
+        return any(observation in self._allowed[state, probes] for state in states)
 
     def _cache_key(self, probes: Probes) -> Hashable | None:
         """Return a key under which the observation can be cached, or None. Many trials end with the same bytes."""

@@ -24,9 +24,8 @@ from fencepost.model.generated import masked
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from fencepost.model.instances import Instance
 from fencepost.model.linearizability import ANYTHING, final_states
-from fencepost.model.queries import steps
+from fencepost.model.queries import expected_results, steps
 from fencepost.model.queue_guarantees import Guarantee
-from fencepost.model.queue_judge import AnyAnswer
 from fencepost.storage.busy import is_busy
 from fencepost.storage.interception.failpoints import Failpoint, on_failpoint
 
@@ -149,8 +148,8 @@ class Trial:
         if len(operations) > 1:
             return NotLinearizable(tuple(operations))
         (operation,) = operations
-        expected = [result for state in states for _, result in steps(self.model, state, operation.call)]
-        return WrongResult(operation, tuple(result for result in expected if not isinstance(result, AnyAnswer)))
+        expected = [result for state in states for result in expected_results(self.model, state, operation.call)]
+        return WrongResult(operation, tuple(expected))
 
     # Checking the state
 

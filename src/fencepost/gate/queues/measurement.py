@@ -7,10 +7,10 @@ that never comes back has no limit of one attempt, but is lost. The stories then
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.session import Session
-from fencepost.gate.engine.snapshots import Snapshot
 from fencepost.gate.inference.imprints import digests_of
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.roles import how_to_write
@@ -75,7 +75,7 @@ class _Experiment:
         return result is not False and not isinstance(result, Raised)
 
     def seconds_until_claimed(self, chores: Calls, first_s: float = 1) -> float | None:
-        """Claim after longer and longer waits. Return how long it has taken to get the job, or None if nothing helps."""
+        """Claim after longer and longer waits. Return the time until the job is there, or None if it never is."""
         if self.follow(chores).claim():
             return 0
         total_s = 0.0
@@ -105,8 +105,8 @@ class _Laboratory:
         self._measure_tickets()
         return self._habits
 
-    def _learn(self, **habits: object) -> None:
-        self._habits = replace(self._habits, **habits)  # type: ignore[arg-type]
+    def _learn(self, **habits: Any) -> None:
+        self._habits = replace(self._habits, **habits)
 
     def _empty(self) -> _Experiment:
         return _Experiment(self._session, QueueJudge(habits=self._habits))
@@ -166,11 +166,9 @@ class _Laboratory:
     def _changed_by_open(self) -> set[Part]:
         before = self._session.snapshots.take_within_trial()
         self._session.clients.restart()
-        old, new = self._digests(before), self._digests(self._session.snapshots.take_within_trial())
+        after = self._session.snapshots.take_within_trial()
+        old, new = (digests_of(self._session.storage.logical_content(each.content)) for each in (before, after))
         return {part for part in old.keys() | new.keys() if old.get(part) != new.get(part)}
-
-    def _digests(self, snapshot: Snapshot) -> dict[Part, object]:
-        return dict(digests_of(self._session.storage.logical_content(snapshot.content)))
 
     def _measure_life(self) -> None:
         def is_alive(seconds: float) -> bool:
@@ -227,9 +225,9 @@ class _Laboratory:
     def _recipe(self, start: Callable[[], _Experiment], *, needs_time: bool) -> Calls | None:
         """Return the simplest calls after which the job can be claimed."""
         for recipe in dict.fromkeys(self._recipes()):
-            if (recipe[:1] and recipe[0].function == WAIT) or not needs_time:
-                if start().follow(recipe).claim():
-                    return recipe
+            begins_with_wait = bool(recipe) and recipe[0].function == WAIT
+            if (begins_with_wait or not needs_time) and start().follow(recipe).claim():
+                return recipe
         return None
 
     def _recipes(self) -> Iterator[Calls]:

@@ -1,8 +1,8 @@
 """The races of a queue. The roles tell which calls compete for a job, so the likeliest races come first.
 
-In each situation, a call that has work to do races with each other such call, and with a worker that takes the job over.
-The calls that should have nothing to do follow. Each race is explored with one preemption, as far as the budget goes, and
-what remains of that goes to more preemptions.
+In each situation, a call that has work to do races with each other such call, and with a worker that takes the job
+over. The calls that should have nothing to do follow. Each race is explored with one preemption, as far as the budget
+goes, and what remains of that goes to more preemptions.
 """
 
 from collections.abc import Iterator, Sequence
@@ -44,6 +44,7 @@ ROLES_BY_PRIORITY = (Role.CLAIM, Role.SWEEP, Role.NACK, Role.ACK, Role.EXTEND, R
 
 SCHEDULES_PER_ROLE = 120
 """At an effort of 1, a check begins no further race after this many."""
+SHORT_RIVAL = 2  # as in a sweep and a claim
 RACES_LEFT = Stat("races left", plural="races left to a higher effort", is_trial=False)
 
 ONE_PREEMPTION = Limits(interleave.SCHEDULES_PER_RACE, preemptions=1, reduced=interleave.REDUCED_AT_FIRST)
@@ -87,6 +88,7 @@ def _explore(
     scenarios: Sequence[tuple[Situation, Scenario]],
 ) -> None:
     likely = [_race(scenario, rivals) for each, scenario in scenarios for rivals in _competitors(each, scenario.call)]
+    likely.sort(key=lambda race: len(race.rivals[0]) > SHORT_RIVAL)  # a long one can take half of the budget
     others = [
         _race(scenario, rivals) for each, scenario in scenarios for rivals in _bystanders(each, scenario.call, judge)
     ]
@@ -120,7 +122,7 @@ def _is_same_worker(call: Call, other: Call) -> bool:
 
 
 def _bystanders(situation: Situation, call: Call, judge: QueueJudge) -> Iterator[Calls]:
-    """Yield the rivals that should not matter, but may see the call half done, or finish the job in the middle of it."""
+    """Yield the rivals that should not matter, but may see the call half done, or finish its job meanwhile."""
     habits = judge.habits
     if Role.SWEEP in habits.roles and SWEEP not in situation.calls:
         yield SWEEP, claim(T1)

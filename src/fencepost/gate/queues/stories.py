@@ -1,7 +1,7 @@
 """Stories: sequences of calls without any fault, in which each role meets a timely, a late and a stale ticket.
 
-A model that is explored has thousands of transitions to replay, which takes minutes on a server. But the bugs of a queue
-lie where a ticket meets the state of its job, and some dozens of stories cover those places. A drain follows each.
+An explored model has thousands of transitions to replay, which takes minutes on a server. But the bugs of a queue lie
+where a ticket meets the state of its job, and some dozens of stories cover those places. A drain follows each.
 """
 
 from collections.abc import Iterator, Sequence

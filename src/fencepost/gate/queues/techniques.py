@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 
@@ -80,7 +81,7 @@ class _AtFullEffort(Technique):
     def __init__(self, technique: Technique) -> None:
         self.name = technique.name
         self.summary = technique.summary
-        self.profile = technique.profile
+        self.profile = replace(technique.profile, runs_in_chaos=False)  # that command has no effort
         self._technique = technique
 
     def parts(self, target: Target) -> Sequence[str]:

@@ -182,6 +182,10 @@ class CallWriter:
             return self._raising(
                 as_statement(function, values), result, display.label(call.function, "raised"), display
             )
+        return self._returning(call, values, result, display)
+
+    def _returning(self, call: Call, values: Sequence[object], result: object, display: OutcomeDisplay) -> list[str]:
+        function = self.check_file.function(call.function)
         label = display.label(call.function, "returned")
         is_ignored = self._has_roles and call.function in (Role.PUT, Role.SWEEP)
         if result is None and (function.returns_nothing or is_ignored) and not display.is_wrong:

@@ -17,8 +17,7 @@ def temporary_server(kind: str) -> str:
     A reproducer uses it to skip its waits. Fencepost writes the call.
     """
     resources = Resources()
-    owner = os.getpid()  # a fork inherits the exit handler
-    atexit.register(lambda: os.getpid() == owner and resources.close())
+    atexit.register(_close, resources, owner=os.getpid())
     storage = storage_named(kind, "temporary_server()").create(Instruments(), resources, "")
     directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
     directory.mkdir()
@@ -27,3 +26,8 @@ def temporary_server(kind: str) -> str:
     if clock_file := storage.clock_file():
         os.environ[SERVER_CLOCK_VARIABLE] = str(clock_file)
     return storage.address(directory)
+
+
+def _close(resources: Resources, owner: int) -> None:
+    if os.getpid() == owner:  # a fork inherits the exit handler
+        resources.close()

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any
 
+from fencepost.base.errors import ConfigError
 from fencepost.gate.target.direct_state import DirectState
 from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.frameworks import uses_web_framework
@@ -87,6 +88,11 @@ class Target:
     def judge(self) -> QueueJudge | None:
         """The model, if the check file has asked for ``QueueGuarantees``."""
         return self.model if isinstance(self.model, QueueJudge) else None
+
+    def require_exact_model(self) -> None:
+        """Raise ``ConfigError`` for a model that has no states to explore, and does not know the results of calls."""
+        if self.judge:
+            raise ConfigError(f"{self.name}: only `fencepost gate` and `fencepost chaos` can use QueueGuarantees")
 
     def client_for(self, call: Call, default: int = 0) -> int:
         """Return the client that must make a call, or ``default`` if any may."""

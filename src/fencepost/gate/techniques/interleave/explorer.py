@@ -105,7 +105,8 @@ class Explorer:
                 self._unfinished.append(progress)
 
     def _advance(self, progress: _Progress, limits: Limits) -> None:
-        if progress.trials.hosting is Hosting.REUSED_HANDLES:
+        has_reused = progress.trials.hosting is Hosting.REUSED_HANDLES
+        if has_reused:
             try:
                 self._search(progress, limits)
             except (ThreadsDiffer, ConfigError):
@@ -113,7 +114,6 @@ class Explorer:
             except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
                 progress.trials = replace(progress.trials, hosting=Hosting.THREADS)
                 progress.start_over()
-                self._session.reuse.forbid()
             else:
                 return
         try:
@@ -125,6 +125,8 @@ class Explorer:
             coverage.explored = [other for other in coverage.explored if other is not progress.explored]
         except Inconclusive as reason:
             self._context.coverage.gap = str(reason)
+        if has_reused:  # the failure has not come back
+            self._session.reuse.forbid()
 
     def _search_or_sample(self, progress: _Progress, limits: Limits) -> None:
         with contextlib.suppress(Diverged):
@@ -204,7 +206,8 @@ class Explorer:
             self._had_new_handles.add(sort)
             return Hosting.THREADS
         reuse = self._session.reuse
-        if reuse.is_allowed and digest(race.scenario) not in self._surveyed:
+        # The workers of a queue live long, so what only a first call does need not meet every rival.
+        if reuse.is_allowed and not self._session.target.judge and digest(race.scenario) not in self._surveyed:
             self._surveyed.add(digest(race.scenario))
             reuse.survey(scenario, partial(failpoints_of, self._session, scenario))
         return Hosting.REUSED_HANDLES if reuse.is_allowed else Hosting.THREADS

@@ -17,9 +17,9 @@ def put(db, name):
 
 
 def claim(db):
-    due = "SELECT name FROM job WHERE due <= ?1"
-    take = f"UPDATE job SET due = ?1 + 30, token = token + 1 WHERE name = ({due})"
-    row = db.execute(f"{take} RETURNING name, token", (time.time(),)).fetchone()
+    take = """UPDATE job SET due = ?1 + 30, token = token + 1
+        WHERE name = (SELECT name FROM job WHERE due <= ?1) RETURNING name, token"""
+    row = db.execute(take, (time.time(),)).fetchone()
     return row and (row[0], row)
 
 
