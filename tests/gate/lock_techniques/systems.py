@@ -256,3 +256,40 @@ def clear(con):
     con.execute("DELETE FROM t")
     con.commit()
 """
+
+LEASE_WITH_A_GUARD = """
+import redis
+
+WAIT = 61
+
+def open(url):
+    return redis.Redis.from_url(url).lock("stage", timeout=60, blocking=False, thread_local=False)
+
+def enter(lock):
+    return lock.acquire()
+
+def leave(lock):
+    lock.release()
+
+def tidy(lock):
+    if not lock.redis.set("tidying", 1, nx=True, ex=600):
+        return False
+    lock.redis.delete("litter", "tidying")
+    return True
+"""
+LEASE_WITH_A_LASTING_GUARD = LEASE_WITH_A_GUARD.replace(", ex=600", "")
+LEASE_THAT_TIDYING_MOVES = LEASE_WITH_A_GUARD.replace(
+    '    lock.redis.delete("litter", "tidying")',
+    """    if lock.redis.exists("stage"):
+        lock.redis.rename("stage", "aside")
+        lock.redis.rename("aside", "stage")
+    lock.redis.delete("tidying")""",
+)
+LEASE_THAT_IS_ENTERED_UNDER_A_GUARD = LEASE_WITH_A_GUARD.replace(
+    "    return lock.acquire()",
+    """    if not lock.redis.set("entering", 1, nx=True, ex=5):
+        return False
+    is_granted = lock.acquire()
+    lock.redis.delete("entering")
+    return is_granted""",
+)

@@ -58,6 +58,21 @@ def test_an_incorrect_lock_is_found_and_reproduced(system, name, message, tmp_pa
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "operation", "status"),
+    [
+        ("LEASE_WITH_A_GUARD", "tidy", Status.PASSED),
+        ("LEASE_THAT_IS_ENTERED_UNDER_A_GUARD", "enter", Status.PASSED),
+        ("LEASE_WITH_A_LASTING_GUARD", "tidy", Status.FAILED),
+        ("LEASE_THAT_TIDYING_MOVES", "tidy", Status.FAILED),
+    ],
+)
+def test_a_guard_may_expire_beside_a_holder_that_keeps_its_lock(system, operation, status, tmp_path):
+    result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(f"kill {operation}"))
+    assert result.status is status, result.message
+
+
+@pytest.mark.slow
 def test_the_other_operations_of_a_file_with_a_lock_are_checked(tmp_path):
     path = write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER)
     result = run_check(path, check("interleave increment"))

@@ -18,7 +18,17 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import operation_parts
 from fencepost.gate.engine.tasks import TaskOutcome, TaskPlan
-from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
+from fencepost.gate.lock_techniques.scripts import (
+    Start,
+    calls_in,
+    lock_probes,
+    model_of,
+    outwaiting,
+    probes,
+    starts,
+    wait_of,
+    waiting_within_lease,
+)
 from fencepost.gate.lock_techniques.trials import LockTrial, scenarios, trial_after, with_fewest_probes
 from fencepost.gate.results import SHORT
 from fencepost.gate.target.async_libraries import uses_anyio
@@ -51,8 +61,9 @@ Inject = Callable[[LockTrial], bool]
 def _try_fault(context: CheckContext, start: Start, inject: Inject, after: Script, *, may_expire: bool) -> bool:
     """Run a trial that ends with the probes ``after``, and return whether the call reached the fault.
 
-    With ``may_expire``, it is no bug if the fault leaves the lock taken, as long as it becomes free in the end.
+    With ``may_expire``, it is no bug if the fault leaves the lock or a guard taken, as long as that expires in the end.
     """
+    model = model_of(context.target)
 
     def run(script: Script) -> bool:
         with trial_after(context.session, start.script) as trial:
@@ -61,12 +72,22 @@ def _try_fault(context: CheckContext, start: Start, inject: Inject, after: Scrip
             trial.follow(script)
         return True
 
+    def require_holder_to_keep_lock() -> None:
+        """The lock may be stuck at first, so also probe it just before the holder's lease ends."""
+        of_lock = lock_probes(model, _other_holders(start))
+        try:
+            run(of_lock)
+        except Violation:
+            run((*waiting_within_lease(model, start), *of_lock))
+
     try:
         return run(after)
     except Violation as violation:
-        if may_expire and start.holder != SECOND_CLIENT:  # the wait would also hide that a holder has lost its lock
+        if may_expire:
             with contextlib.suppress(Violation):
-                return run((*outwaiting(model_of(context.target)), *after))
+                if _other_holders(start):  # the long wait would hide that they have lost their lock
+                    require_holder_to_keep_lock()
+                return run((*outwaiting(model), *after))
         raise with_fewest_probes(run, after, violation) from None
 
 

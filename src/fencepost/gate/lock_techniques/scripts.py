@@ -8,6 +8,7 @@ from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
 from fencepost.model.clients import ClientCall, Script, kill_of
+from fencepost.model.comparison import same_result
 
 OBSERVER = 2
 """The client that finds out afterwards whether the lock is free. It has suffered nothing."""
@@ -69,22 +70,44 @@ def calls_in(model: LockModel, start: Start, operation: str, client: int) -> lis
 
 
 def probes(model: LockModel, clients: Sequence[int]) -> Script:
-    """Return the calls that show whether the lock is free, which of these clients can free it, and the other data."""
-    acquire = model.lock.acquire
-    release = model.lock.release
-
-    def attempt(client: int) -> list[ClientCall]:
-        return [ClientCall(acquire, client), ClientCall(release, client, is_cleanup=True)]
-
-    calls = attempt(OBSERVER)
-    for client in clients:
-        calls += [ClientCall(release, client, is_cleanup=True), *attempt(OBSERVER)]
-    for client in clients:
-        calls += attempt(client)
+    """Return the probes of the lock, and then the calls that show the other data."""
+    calls = lock_probes(model, clients)
     others = [ClientCall(call, OBSERVER) for call in _other_calls(model)]
     if others:  # twice, so that each reader follows each writer, and under the lock, which they may require
-        calls += [ClientCall(acquire, OBSERVER), *others, *others]
-    return tuple(calls)
+        calls += (ClientCall(model.lock.acquire, OBSERVER), *others, *others)
+    return calls
+
+
+def lock_probes(model: LockModel, clients: Sequence[int]) -> Script:
+    """Return the calls that show whether the lock is free, and which of these clients can free it."""
+    calls = _attempt(model, OBSERVER)
+    for client in clients:
+        calls += (ClientCall(model.lock.release, client, is_cleanup=True), *_attempt(model, OBSERVER))
+    for client in clients:
+        calls += _attempt(model, client)
+    return calls
+
+
+def _attempt(model: LockModel, client: int) -> Script:
+    return ClientCall(model.lock.acquire, client), ClientCall(model.lock.release, client, is_cleanup=True)
+
+
+def waiting_within_lease(model: LockModel, start: Start) -> Script:
+    """Return an attempt to get the lock of the holder, and then a long wait that its lease outlasts.
+
+    For a lease of 60 seconds, the wait takes 32.
+    """
+    attempt = _attempt(model, OBSERVER)
+    acquire = ClientCall(model.lock.acquire, OBSERVER)
+    script = attempt
+    seconds = 1
+    while seconds < LONGEST_LEASE_S:
+        longer = (*attempt, wait_of(seconds))
+        if not same_result(model.result_of((*start.script, *longer, acquire)), model.lock.refused):
+            break
+        script = longer
+        seconds *= 2
+    return script
 
 
 def outwaiting(model: LockModel) -> Script:
