@@ -19,6 +19,7 @@ from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S, error_result, model_result, start_call
 from fencepost.gate.engine.clients import Clients
+from fencepost.gate.engine.handover import Handover
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.faults import Fault
@@ -118,7 +119,9 @@ class TaskRunner:
 
         async def make_call() -> None:
             is_cancelled = plan.tool is not meanwhile
-            outcome.operation = await self._operation(operation.call, handle, recording, is_cancelled=is_cancelled)
+            outcome.operation = await self._operation(
+                operation.call, handle, recording, is_cancelled=is_cancelled, has_rivals=bool(rivals)
+            )
 
         async def make_rival_calls() -> None:
             recording.add(Milestone.PREEMPTED, recording.position())
@@ -128,7 +131,9 @@ class TaskRunner:
             for rival in rivals:
                 if self._call_log.has_tickets_for(rival.call):  # skip a call whose argument no earlier call returned
                     with closing(Recording(rival.trace or CallTrace())) as rival_recording:
-                        outcome.rivals.append(await self._operation(rival.call, handle, rival_recording))
+                        outcome.rivals.append(
+                            await self._operation(rival.call, handle, rival_recording, has_rivals=True)
+                        )
 
         # Tasks may use one SQLite connection from several threads, and tracing its statements could then deadlock. So
         # stop tracing, unless a technique is listening for those statements as failpoints.
@@ -149,16 +154,18 @@ class TaskRunner:
             outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
 
     async def _operation(
-        self, call: Call, handle: object, recording: Recording, *, is_cancelled: bool = False
+        self, call: Call, handle: object, recording: Recording, *, has_rivals: bool, is_cancelled: bool = False
     ) -> Operation:
         tickets = self._call_log.tickets
         unrelated = sys.exception()
-        self._target.instruments.clock.advance(TIME_BETWEEN_CALLS_S)
+        clock = self._target.instruments.clock
+        clock.advance(TIME_BETWEEN_CALLS_S)
+        handover = Handover(clock) if has_rivals else None  # in a crowd, the clock moves by itself
         begin_call()
         recording.start()
         try:
             coroutine: Any = start_call(self._target, call, handle, tickets)
-            returned = await _traced(coroutine, recording, is_cancelled=is_cancelled)
+            returned = await _traced(coroutine, recording, handover, is_cancelled=is_cancelled)
         except Exception as error:  # noqa: BLE001 - any error is a result; a cancellation is not an ``Exception``
             record_error(error)
             result: object = error_result(self._target, error, unrelated=unrelated, uses_event_loop=True)
@@ -174,7 +181,9 @@ def _not_started(call: Call) -> Operation:
 
 
 @types.coroutine
-def _traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled: bool) -> Generator[Any, Any, object]:
+def _traced(
+    coroutine: Awaitable[object], recording: Recording, handover: Handover | None, *, is_cancelled: bool
+) -> Generator[Any, Any, object]:
     """Await a coroutine. Unpause its recording whenever it resumes and, with ``is_cancelled``, note each cancellation.
 
     An ``except`` clause could not do that: the coroutine may clean up first, or swallow the cancellation.
@@ -184,6 +193,8 @@ def _traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled:
     error: BaseException | None = None
     while True:
         recording.paused_in = None
+        if handover:
+            handover.resume()
         if is_cancelled and isinstance(error, asyncio.CancelledError):
             recording.add(CANCELLATION, awaiting_stack(coroutine))
         try:
@@ -192,6 +203,8 @@ def _traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled:
             return stop.value
         finally:
             error = None  # its traceback refers to this frame, and that cycle would keep the call's connections open
+        if handover:
+            handover.pause()
         try:
             yield future
         except BaseException as thrown:  # noqa: BLE001 - whatever the loop throws in is meant for the coroutine

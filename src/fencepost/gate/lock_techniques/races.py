@@ -168,6 +168,7 @@ class _ClientBackend(Backend):
         self._is_holder = is_holder
 
     def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes it
+        self._caller.handover.pause()
         self._clock.publish()
         if self._is_holder:  # the other backends have not seen it take the lock, so they could miss its release
             actor.touch([OPAQUE])
@@ -175,3 +176,4 @@ class _ClientBackend(Backend):
     def resume(self, actor: Actor) -> None:  # noqa: ARG002 - the protocol passes it
         self._clock.catch_up()
         self._caller.resume()
+        self._clock.publish()  # the actor may have to wait for a lock before its next pause

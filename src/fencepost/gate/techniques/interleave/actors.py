@@ -12,6 +12,7 @@ from fencepost.gate.building_blocks.forked_calls import portable_tickets
 from fencepost.gate.engine.activity import Activity
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.clients import FIRST_CLIENT
+from fencepost.gate.engine.handover import Handover
 from fencepost.gate.engine.pickling import Unpicklable, pickled_copy
 from fencepost.gate.engine.process_host import ProcessHost
 from fencepost.gate.engine.session import Session
@@ -89,7 +90,8 @@ class Actors(Backend):
         self._shared_clock.catch_up()
         return execution
 
-    def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes them
+    def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes it
+        self._callers[actor.number].handover.pause()
         if self._shared_clock:
             self._shared_clock.publish()
 
@@ -97,6 +99,8 @@ class Actors(Backend):
         if self._shared_clock:
             self._shared_clock.catch_up()
         self._callers[actor.number].resume()
+        if self._shared_clock:
+            self._shared_clock.publish()  # the actor may have to wait for a lock before its next pause
 
     @contextlib.contextmanager
     def _restoring_activity(self) -> Iterator[None]:
@@ -111,6 +115,7 @@ class Caller:
     """One actor. Its requests become steps through the storage's backends, and everything else does here."""
 
     def __init__(self, session: Session, number: int, calls: Sequence[Call], *, pauses_at_start: bool) -> None:
+        self.handover = Handover(session.clock)
         self._session = session
         self._number = number
         self._calls = calls
@@ -141,6 +146,7 @@ class Caller:
 
     def resume(self) -> None:
         """Take note that this actor runs, and that the others do not."""
+        self.handover.resume()
         switch_to(self._trace)
         self._session.activity.show(self._activity)
 
