@@ -123,6 +123,8 @@ class CallWriter:
         match self._close_style:
             case CloseStyle.NONE:
                 return []
+            case CloseStyle.COLLECTED:
+                return [f"{handle} = None", "gc.collect()  # this closes its connection"]
             case CloseStyle.PLAIN:
                 return [f"{handle}.close()"]
             case CloseStyle.AWAITED:

@@ -23,7 +23,7 @@ from fencepost.gate.target.syntax import module_level, names_in, syntax_tree
 from fencepost.storage.interception.failpoints import reach
 
 WRITER_MODULES = frozenset(
-    {"anyio", "asyncio", "contextlib", "multiprocessing", "os", "signal", "tempfile", "time", "urllib"}
+    {"anyio", "asyncio", "contextlib", "gc", "multiprocessing", "os", "signal", "tempfile", "time", "urllib"}
 )
 """The modules that generated lines may use, whether or not the check file imports them."""
 

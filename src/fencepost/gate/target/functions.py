@@ -25,6 +25,8 @@ class CloseStyle(Enum):
 
     NONE = auto()
     """The handle has no ``close`` method."""
+    COLLECTED = auto()
+    """It has none, and can hold a transaction, which ends only when the garbage collector frees its connection."""
     PLAIN = auto()
     """``handle.close()``"""
     AWAITED = auto()
