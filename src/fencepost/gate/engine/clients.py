@@ -2,6 +2,7 @@
 
 import contextlib
 import enum
+import gc
 from collections.abc import Callable
 from functools import partial
 
@@ -15,6 +16,7 @@ from fencepost.gate.engine.restarts import Restarts
 from fencepost.gate.engine.threads import ClientThreads
 from fencepost.gate.target.direct_state import DirectState, StateReader
 from fencepost.gate.target.frameworks import forget_django_transaction
+from fencepost.gate.target.functions import CloseStyle
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import OpenFailed
 from fencepost.gate.violations.violation import OpenOnly, Violation
@@ -108,6 +110,12 @@ class Clients:
 
     def close(self) -> None:
         """Close all handles, last opened first, and then their event loops and threads."""
+        had_handles = self.any_open
+        self._close_handles()
+        if had_handles and not self._target.can_close:
+            self._end_abandoned_transactions()
+
+    def _close_handles(self) -> None:
         if self._reader is not None:
             reader = self._reader
             self._reader = None
@@ -121,6 +129,17 @@ class Clients:
             for client in (FIRST_CLIENT, *self.threads.clients):
                 self.threads.run(client, self.loops.close_for_this_thread)
         self.threads.shut_down()
+
+    def _end_abandoned_transactions(self) -> None:
+        """Free the connections of the handles that had no ``close``, as the exit of their processes would.
+
+        An SQLite connection refers to itself, so it keeps its locks until the garbage collector happens to run.
+        """
+        sqlite = self._target.instruments.sqlite
+        if before := sqlite.open_transaction_count():  # a collection is too slow for every trial
+            gc.collect()
+            if sqlite.open_transaction_count() < before:
+                self._target.close_style = CloseStyle.COLLECTED
 
     def close_broken(self) -> None:
         """Close all handles after their connections were broken, which may make ``close`` raise."""

@@ -83,6 +83,12 @@ def fatal_call(diagnostic: Diagnostic, target: Target | None, check: Check) -> R
 
 def not_repeatable(result: Result, target: Target) -> ConfigError:
     """Return the error for a file without a model whose calls, when they were repeated, had this failure."""
+    if result.finding and result.finding.diagnostic.kind is Kind.LOCK_NOT_RELEASED and not target.may_keep_connection:
+        return ConfigError(
+            f"{result.message}, and a new handle still finds the storage locked, so Fencepost cannot infer a model;"
+            " release the lock before the call returns, or let close(handle) release it",
+            result.reproducer,
+        )
     difference = result.finding.diagnostic.difference if result.finding else None
     remedy = f"; {MISSING_CLOSE_REMEDY}" if target.may_keep_connection else ""
     if target.recovered_parts:

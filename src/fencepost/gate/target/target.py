@@ -113,12 +113,18 @@ class Target:
         """Whether a web framework may hold a connection that outlives the handles, because nothing closes it."""
         return uses_web_framework() and not self.defines("close")
 
+    @property
+    def can_close(self) -> bool:
+        """Whether the check file or the last handle has a ``close``."""
+        return self.defines("close") or self.close_style not in (CloseStyle.NONE, CloseStyle.COLLECTED)
+
     def close(self, handle: Any) -> object:
         """Close a handle, and record how in ``close_style``. The caller must await the result if it is awaitable."""
         if self.defines("close"):
             return self.module.close(handle)
         if not hasattr(handle, "close"):
-            self.close_style = CloseStyle.NONE
+            if self.close_style is not CloseStyle.COLLECTED:
+                self.close_style = CloseStyle.NONE
             return None
         result = handle.close()
         self.close_style = CloseStyle.AWAITED if inspect.isawaitable(result) else CloseStyle.PLAIN

@@ -46,6 +46,8 @@ class SqliteInterceptor(Interceptor):
         self._allows_any_thread = allows_any_thread
         self._sql_follows_clock = False
         self._shared: weakref.WeakSet[sqlite3.Connection] = weakref.WeakSet()  # traced, and open to other threads
+        # No ``WeakSet``, which cannot be copied while another thread connects.
+        self._watched: set[weakref.ref[sqlite3.Connection]] = set()
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -89,6 +91,16 @@ class SqliteInterceptor(Interceptor):
                 connection.set_trace_callback(None)
                 self.untraced_count += 1
 
+    def open_transaction_count(self) -> int:
+        """Return how many watched connections are within a transaction, even if nothing refers to them anymore."""
+        count = 0
+        for reference in self._watched.copy():
+            connection = reference()
+            with contextlib.suppress(sqlite3.ProgrammingError):  # the connection is closed
+                if connection is not None and connection.in_transaction:
+                    count += 1
+        return count
+
     def _configure(self, connection: RoutedConnection, *, is_shared: bool) -> None:
         if self.on_connect is not None:
             self.on_connect(connection)
@@ -99,6 +111,7 @@ class SqliteInterceptor(Interceptor):
             # The callback gets a pointer: a reference would form a cycle, and keep an abandoned connection open.
             callback = functools.partial(self._before_statement, database_pointer(connection), watch)
             connection.set_trace_callback(callback)
+            self._watched.add(weakref.ref(connection, self._watched.discard))
             if is_shared:
                 self._shared.add(connection)
         if self._sql_follows_clock:

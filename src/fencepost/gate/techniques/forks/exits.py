@@ -16,7 +16,6 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.target.functions import CloseStyle
 from fencepost.gate.techniques.forks.exit_handlers import ExitHandlers
 from fencepost.gate.techniques.forks.waits import HANG_AFTER_S, Child
 from fencepost.gate.violations.faults import ENDINGS, ForkEndsDuringCall
@@ -57,8 +56,7 @@ def end_forks_during_call(context: CheckContext, scenario: Scenario, exit_handle
         return 0  # the call commits more than once, so a rival may see it half done anyway
     moments = list(context.points(_choose_moments(context, scenario)))
     rivals = [] if target.options.single_client else _writing_rivals(context, scenario)
-    can_close = target.defines(CLOSE) or target.close_style is not CloseStyle.NONE
-    endings = [EXIT, CLOSE] if can_close else [EXIT]
+    endings = [EXIT, CLOSE] if target.can_close else [EXIT]
     for moment in moments:
         rival = context.random.choice(rivals) if rivals else None
         for ending in endings:
