@@ -1,7 +1,8 @@
 """Comparison of an actual result with the result that a model expects."""
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Self
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +43,45 @@ class AnyScalar(Wildcard):
     """The wildcard for a ``Scalar``."""
 
     spelled_out: object
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class AnyOrder(Wildcard):
+    """Matches a list that has these items in any order, such as rows that are sorted by a random id."""
+
+    items: tuple[object, ...]
+
+    @classmethod
+    def of(cls, items: Iterable[object]) -> Self:
+        """Sort the items, so that two instances that match the same lists also print alike."""
+        return cls(list.__name__, tuple(sorted(items, key=repr)))
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, AnyOrder):
+            other = list(other.items)
+        return type(other) is list and _can_be_paired(other, self.items)
+
+    __hash__ = Wildcard.__hash__
+
+    def __repr__(self) -> str:
+        return f"{list(self.items)} in any order"
+
+
+def _can_be_paired(actual: Sequence[object], expected: Sequence[object]) -> bool:
+    """Return whether each actual item matches an expected one of its own. This is Kuhn's algorithm."""
+    partners: dict[int, object] = {}  # the actual items, by the index of the expected one
+
+    def pair(item: object, tried: set[int]) -> bool:
+        # A wildcard may have taken an item that another expected one fits, too. Then move that item there.
+        for index in sorted(range(len(expected)), key=partners.__contains__):
+            if index not in tried and same_result(item, expected[index]):
+                tried.add(index)
+                if index not in partners or pair(partners[index], tried):
+                    partners[index] = item
+                    return True
+        return False
+
+    return len(actual) == len(expected) and all(pair(item, set()) for item in actual)
 
 
 def type_name_of(value: object) -> str:

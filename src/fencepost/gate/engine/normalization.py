@@ -10,7 +10,7 @@ from uuid import UUID
 
 from fencepost.base.values import slots_of
 from fencepost.model.base import Raised
-from fencepost.model.comparison import AnyScalar, Scalar, Wildcard, same_result
+from fencepost.model.comparison import AnyOrder, AnyScalar, Scalar, Wildcard, same_result, type_name_of
 from fencepost.model.instances import Instance, spelled_out
 
 MAX_ITEMS = 1000  # an iterator may be endless
@@ -102,8 +102,10 @@ def generalize(first: object, second: object) -> object:
             return type(first)(map(generalize, first, second))
         if isinstance(first, dict) and isinstance(second, dict) and first.keys() == second.keys():
             return {key: generalize(value, second[key]) for key, value in first.items()}
+        if isinstance(first, AnyOrder) and isinstance(second, AnyOrder) and len(first.items) == len(second.items):
+            return AnyOrder.of(map(generalize, first.items, second.items))
     if same_result(first, second):
         return first
     if isinstance(first, Scalar):
         return AnyScalar(first.type_name, generalize(spelled_out(first), spelled_out(second)))
-    return Wildcard(type(first).__name__)
+    return Wildcard(type_name_of(first))

@@ -9,7 +9,7 @@ The processes serve all checks of a target. Each check is a fork of the runner, 
 import contextlib
 import os
 import time
-from collections.abc import Hashable
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -35,10 +35,12 @@ from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.clients import KILL, Script
+from fencepost.model.generated import Places, differing_places, masked
 from fencepost.storage.parts import Part
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import sweep
 
+OBSERVE = "observe"
 SECONDS_PER_DAY = 86_400
 CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
 """How far the clock of each process is ahead. Month, day, weekday, minute, second and fraction all differ."""
@@ -54,8 +56,8 @@ class BaselineStep:
     result: object
     tickets: frozenset[Ticket]
     """The tickets that have an object after the call."""
-    state_key: Hashable
-    """Equal for two prefixes if they leave the same state."""
+    state_key: tuple[int, int]
+    """A hash from each process. Equal for two prefixes if they leave the same state."""
     imprint: Imprint
     stamps: frozenset[Part]
     """The changed parts that hold one short value which differs between runs, such as a time or a process id."""
@@ -67,6 +69,8 @@ class Baseline:
     def __init__(self, target: Target, resources: Resources) -> None:
         self._target = target
         self.resources = resources
+        self.random_orders: Mapping[str, Places] = {}
+        """For each operation, and for ``observe``, the lists in its results whose order does not count."""
         self._processes: list[Fork] = []
 
     def step(self, prefix: Prefix) -> BaselineStep:
@@ -74,7 +78,7 @@ class Baseline:
         outcomes: list[PrefixOutcome] = self._ask(Query(prefix))
         first, second = outcomes
         return BaselineStep(
-            result=generalize(first.result, second.result),
+            result=self._generalize(prefix[-1].function if prefix else "open", first.result, second.result),
             tickets=first.tickets,
             state_key=(first.state_hash, second.state_hash),
             imprint=first.imprint,
@@ -84,6 +88,19 @@ class Baseline:
     def observation(self, prefix: Prefix, probes: Probes) -> object:
         """Return what ``observe`` returns after a prefix or, without ``observe``, the results of the probes."""
         first, second = self._ask(Query(prefix, probes))
+        if self._target.observer:
+            return self._generalize(OBSERVE, first, second)
+        return tuple(map(self._generalize, (call.function for call in probes.calls), first, second))
+
+    def samples(self, prefix: Prefix, probes: Probes | None, repetition: int) -> list[object]:
+        """Return what each process gets for the last call or, with probes, as the observation. See ``Query``."""
+        return self._ask(Query(prefix, probes, repetition=repetition))
+
+    def _generalize(self, function: str, first: object, second: object) -> object:
+        if orders := self.random_orders.get(function):
+            # Without their generated values, equal items are sorted into the same position.
+            places = (*orders, *differing_places(first, second))
+            return generalize(masked(first, places), masked(second, places))
         return generalize(first, second)
 
     def observation_without_change(self, prefix: Prefix, probes: Probes, part: Part) -> object:

@@ -51,6 +51,8 @@ class Query:
     """A part that is observed as it was before the last call."""
     keeps_handles: bool = False
     """Whether the prefix is a ``Script``. The result is then a list with that of each call."""
+    repetition: int | None = None
+    """Asks for the plain result of the last call, or the observation. Each number above 0 makes all calls anew."""
 
 
 @dataclass(frozen=True)
@@ -141,6 +143,8 @@ class _Responder:
     def _run(self, query: Query) -> object:
         if query.keeps_handles:
             return _results_of_script(self._session, cast(Script, query.prefix))
+        if query.repetition is not None:
+            return self._sample(query)
         if query.probes is None:
             return self._outcome(query.prefix)
         session = self._session
@@ -155,6 +159,25 @@ class _Responder:
                 return None
         session.snapshots.restore(replace(snapshot, content=content, tickets=tickets))
         return session.observer.observe_final(query.probes)
+
+    def _sample(self, query: Query) -> object:
+        snapshots = self._session.snapshots
+        snapshot = self._anew(query.prefix) if query.repetition else snapshots.after(query.prefix)
+        if query.probes is None:
+            return snapshot.operations[-1].result
+        snapshots.restore(snapshot)
+        return self._session.observer.observe_final(query.probes)
+
+    def _anew(self, prefix: Prefix) -> Snapshot:
+        """Return the snapshot after a prefix without using the cache, so that it has other random ids."""
+        session = self._session
+        snapshot = session.snapshots.initial
+        for call in prefix:
+            session.snapshots.restore(snapshot)
+            if session.call_log.has_tickets_for(call):
+                session.call_log.completed.append(session.invoker.call(call))
+            snapshot = session.snapshots.take()
+        return snapshot
 
     def _outcome(self, prefix: Prefix) -> PrefixOutcome:
         session = self._session

@@ -9,6 +9,7 @@ serial runs have, too, goes unnoticed. The model is a state machine that is lear
 - ``behaviors`` searches for the ways in which each operation can behave, guided by the data that each call touches,
   which ``imprints`` records.
 - ``probe_choice`` chooses the calls that read a state (``engine.probes``), for the tickets that a trial holds.
+- ``random_orders`` finds the lists in results whose order differs between runs.
 - ``unobserved`` warns of stored data on which no probe depends.
 - ``excuses`` has the results by which a call may give up under contention.
 - ``lock_recognition`` finds a handle that holds a lock, and ``lock_model`` then replaces this model. No snapshot of the
@@ -55,7 +56,7 @@ from functools import cached_property
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.probes import NOT_CALLED, ProbedModel, Probes
 from fencepost.gate.engine.snapshots import Prefix
-from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.baseline import OBSERVE, Baseline
 from fencepost.gate.inference.behaviors import BehaviorSearch, behavior_of
 from fencepost.gate.inference.excuses import KnownCall, declared_results, idle_results, is_among
 from fencepost.gate.inference.learned import Issuers, LearnedMachine, Operations
@@ -76,6 +77,11 @@ def with_inferred_model(target: Target, resources: Resources) -> Target:
     """Return the target with a model that is inferred from its own behavior."""
     baseline = Baseline(target, resources)
     resources.callback(baseline.stop)
+    return with_model_from(target, baseline)
+
+
+def with_model_from(target: Target, baseline: Baseline) -> Target:
+    """Return the target with a new model. The baseline remembers the calls that it has made for an earlier one."""
     model = InferredModel(target, baseline)
     return replace(target, model=model, generated_in=model.generated_in)
 
@@ -162,7 +168,7 @@ class InferredModel(ProbedModel):
 
     def generated_in(self, function: str) -> Places:
         """Return the places in the results of a function at which the baseline has never had a definite value."""
-        if function == "observe":
+        if function == OBSERVE:
             return generated_places(self._observations.values())
         results = [step.result for step in self.machine.steps.values() if step.call.function == function]
         for (_, probes), observation in self._observations.items():

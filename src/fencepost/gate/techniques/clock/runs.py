@@ -1,5 +1,6 @@
 """Makes a sequence of calls, while the clock follows a plan."""
 
+import functools
 import os
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -20,6 +21,7 @@ from fencepost.gate.violations.problems import ClockSource
 from fencepost.gate.violations.timeline import ClockChanged, ClockSet, TimelineStep
 from fencepost.model.base import WAIT, Call, Raised
 from fencepost.model.clients import ClientCall
+from fencepost.model.generated import Places, masked, orders_among
 from fencepost.model.history import Operation
 from fencepost.program.clocks import set_local_zone
 from fencepost.storage.interception.tracing import Recording, current_recording
@@ -77,6 +79,7 @@ class Runs:
         # As Django does. Then the zone of the machine does not matter to the code.
         self._code_sets_zone = os.environ.get("TZ") != _zone_at_startup()
         self._initial: dict[tuple[float, str], Snapshot] = {}
+        self._random_orders = functools.cache(self._find_random_orders)
 
     def opening_reads_server_clock(self) -> bool:
         """Return whether ``open`` mentions the server's clock, as in the default of a column."""
@@ -147,9 +150,12 @@ class Runs:
             if call != OBSERVE:
                 run.steps.append(operation)
         run.operations.append(operation)
-        run.results.append(normalize(operation.result))
+        run.results.append(masked(normalize(operation.result), self._random_orders(call.function)))
         run.times.append(now)
         run.readings.append(readings)
+
+    def _find_random_orders(self, function: str) -> Places:
+        return orders_among(self._session.target.generated_in(function))
 
     def _watched_call(self, call: Call, readings: list[Reading]) -> Operation:
         def note_reading(frame: FrameType) -> None:
