@@ -1,7 +1,8 @@
 """The trace of a call: the statements and file operations that it executed, and the faults that were injected into it.
 
 ``fencepost.storage.interception.tracing`` records traces, and ``fencepost.gate.diagnosis`` reads them. No verdict
-depends on one, except on its calls of effects and its faults. A trace can be pickled, and its times come from a clock
+depends on one, except on its calls of effects and its faults, and where it makes an error a warning.
+A trace can be pickled, and its times come from a clock
 that all processes share, so the traces of concurrent calls can be merged.
 """
 

@@ -177,6 +177,16 @@ class InferredModel(ProbedModel):
                 results += [result for call, result in probed if call.function == function]
         return generated_places(result for result in results if not same_result(result, NOT_CALLED))
 
+    def known_results(self, call: Call) -> list[object]:
+        """Return the distinct results that the operation of this call has had so far, without faults or rivals."""
+        results = [step.result for step in self.machine.steps.values() if step.call.function == call.function]
+        return list({repr(result): result for result in results}.values())
+
+    def is_writer(self, function: str) -> bool:
+        """Return whether an operation is known to write. The very first call may only create the tables."""
+        steps = self.machine.steps.values()
+        return any(step.call.function == function and step.writes and step.before for step in steps)
+
     def excused(self, call: Call, reply: object) -> bool:
         """Under contention, also accept a result that is declared as busy, and "nothing to do" from a writer."""
         return super().excused(call, reply) or is_among(reply, self._excuses.get(call.function, ()))

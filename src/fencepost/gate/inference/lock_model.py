@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.errors import ConfigError
-from fencepost.gate.engine.clients import FIRST_CLIENT
+from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.inference.baseline import Baseline
 from fencepost.gate.inference.baseline_process import Waiting
 from fencepost.gate.inference.excuses import declared_results, is_among
@@ -81,6 +81,15 @@ class LockModel(Model):
         """Return the result of the last call."""
         self.learn(script)
         return self._results[script]
+
+    def known_results(self, call: Call) -> list[object]:
+        """Return the distinct results of the operation so far, including those with a free, own and foreign lock."""
+        own = ClientCall(Call(call.function, call.arguments), FIRST_CLIENT)
+        self.learn((*self.lock.filling, own))
+        for holder in (FIRST_CLIENT, SECOND_CLIENT):
+            self.learn((*self.lock.filling, ClientCall(self.lock.acquire, holder), own))
+        results = [result for script, result in self._results.items() if script[-1].function == call.function]
+        return list({repr(result): result for result in results}.values())
 
     def _steps(self, state: Script, call: Call) -> Sequence[Step]:
         if not isinstance(call, ClientCall):

@@ -2,11 +2,13 @@
 
 import contextlib
 from collections.abc import Iterator
+from dataclasses import replace
 from multiprocessing.connection import Connection
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.system import IS_LINUX
+from fencepost.gate.diagnosis.leniency import lenient_readings
 from fencepost.gate.engine.draft_sandbox import sandbox_worker
 from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.setup import with_completed_setup
@@ -50,7 +52,7 @@ def load(source: Source, environment: Environment, exercise: str | None = None) 
     target = with_completed_setup(load_target(source, environment), environment.import_directory)
     environment.storage.keep_imported(environment.import_directory)
     if target.is_inferred:
-        return with_inferred_model(target, environment.resources)
+        return with_inferred_model(replace(target, lenient_readings=lenient_readings), environment.resources)
     return target
 
 

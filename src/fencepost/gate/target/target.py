@@ -1,7 +1,7 @@
 """The code under test, together with everything that the engine must know to check it."""
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any
@@ -14,9 +14,10 @@ from fencepost.gate.target.functions import CheckFunction, CloseStyle, function_
 from fencepost.gate.target.module_state import ModuleState
 from fencepost.gate.target.options import Options
 from fencepost.gate.target.setup import CompletedSetup
-from fencepost.gate.violations.violation import Clause
+from fencepost.gate.violations.violation import Clause, Reading
 from fencepost.model.base import WAIT, Call, Model
 from fencepost.model.generated import Places
+from fencepost.model.history import Operation
 from fencepost.model.queue_judge import QueueJudge
 from fencepost.storage.base import Storage
 from fencepost.storage.interception.instruments import Instruments
@@ -53,6 +54,8 @@ class Target:
     """Whether the file has no ``MODEL``. Its results are then normalized, and a ticket stands for a whole result."""
     generated_in: Callable[[str], Places] = lambda _function: ()
     """Returns where the results of an operation, or of ``observe``, have values that differ in each run."""
+    lenient_readings: Callable[[Model, Sequence[Operation], Collection[Any]], Sequence[Reading]] | None = None
+    """Returns the ways in which a race that the model forbids in these states is probably harmless."""
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""

@@ -38,6 +38,15 @@ class Clause:
 
 
 @dataclass(frozen=True)
+class Reading:
+    """Overlapping operations, in which each result that is probably harmless is replaced by an ordinary one."""
+
+    operations: Sequence[Operation]
+    clauses: Sequence[Clause] = ()
+    """The advice that the real results go against."""
+
+
+@dataclass(frozen=True)
 class OpenOnly:
     """The reproducer only opens this many handles."""
 
