@@ -23,7 +23,7 @@ from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.engine.threads import ClientThreads
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
-from fencepost.gate.violations.violation import Layout
+from fencepost.gate.violations.violation import Layout, Violation
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
@@ -66,6 +66,8 @@ class Session:
         self.restarts = Restarts(target, self.directory)
         self.trials = 0
         """How often this process has gone to the start of a scenario."""
+        self.warning: Violation | None = None
+        """The first violation that was probably harmless, so that its trial went on."""
 
         loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False

@@ -133,7 +133,22 @@ class Trial:
         if ANYTHING in self.states:
             self.states = set()
         elif not self.states:
-            raise self.violation(self._explain(operations, states_before))
+            self._go_on_or_raise(self.violation(self._explain(operations, states_before)), timed, states_before)
+
+    def _go_on_or_raise(self, violation: Violation, timed: Sequence[Operation], states_before: set[Any]) -> None:
+        """Raise the violation of these operations. If it is probably harmless, keep it as a warning instead."""
+        session = self.session
+        read_leniently = session.target.lenient_readings
+        needs_new_handles = session.reuse.is_active and session.warning is None  # reuse must not cause a finding
+        if read_leniently is None or needs_new_handles:
+            raise violation
+        readings = read_leniently(self.model, timed, states_before)
+        if not readings:
+            raise violation
+        self._history[-len(timed) :] = readings[0].operations
+        for reading in readings:
+            self.states |= final_states(self.model, reading.operations, states_before)
+        session.warning = session.warning or replace(violation, clauses=readings[0].clauses)
 
     def _allow_for_restart(self) -> None:
         """Add the states after a recovery, if a handle has been opened since the last step."""

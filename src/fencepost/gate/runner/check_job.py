@@ -84,9 +84,14 @@ class CheckJob(ChildJob[CheckReport]):
         workspace.exit_if_stray_fork()
         _count_uncompared_effects(context)
 
+        warning = self._unaccepted_warning(context)
         report = self._report_return(context) if error is None else self._report_error(context, error)
         if report.result.status.found_nothing or not report.result.stopped_at_finding:
             report = self._report_set_aside(context) or report
+        if warning and report.result.status.found_nothing:
+            has_gap = report.result.status is not Status.PASSED
+            report = self._report_violation(warning)
+            report = replace(report, result=replace(report.result, stopped_at_finding=has_gap))
         coverage = context.coverage
         result = replace(
             report.result,
@@ -106,6 +111,13 @@ class CheckJob(ChildJob[CheckReport]):
         if accepted is not None:
             self._passed_over.setdefault(accepted, violation)
         return accepted is not None
+
+    def _unaccepted_warning(self, context: CheckContext) -> Violation | None:
+        """Return the warning of the trials. One that was accepted as an error is passed over as that error."""
+        warning = context.current_session.warning if context.current_session else None
+        if warning is None or self._pass_over(replace(warning, clauses=())):
+            return None
+        return warning
 
     def _report_return(self, context: CheckContext) -> CheckReport:
         """Report an accepted finding if there is one, unless that would hide a gap."""
