@@ -136,6 +136,11 @@ class CallTrace:
     """False if accesses are known to be missing. Then nothing may be concluded from the absence of one."""
 
     @property
+    def began_with_open(self) -> bool:
+        """Whether the client had no handle yet."""
+        return any(event.what is Milestone.OPENING for event in self.events)
+
+    @property
     def stopped_in_open(self) -> bool:
         """Whether the call had to begin with ``open``, and got no further."""
         milestones = [event.what for event in self.events if isinstance(event.what, Milestone)]

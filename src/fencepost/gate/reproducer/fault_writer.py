@@ -11,6 +11,7 @@ from string import ascii_lowercase, ascii_uppercase
 from fencepost.gate.reproducer.calls import CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.lines import awaits, define_function, finally_running
+from fencepost.gate.violations.faults import Scheduled
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
@@ -65,7 +66,11 @@ class FaultWriter:
         self._calls_by_client: dict[int, list[list[str]]] = {event.operation.client: []}
         for rival in event.rivals:
             letter = ascii_uppercase[max(rival.client, 1)]  # a thread or a task shares the client of the call
-            lines = self._call(rival, OutcomeDisplay(prints=True, actor=letter))
+            display = OutcomeDisplay(prints=True, actor=letter)
+            if isinstance(event.fault, Scheduled) and (error := _error_of_open(rival)):
+                lines = calls.failed_open(error, rival.client, display)
+            else:
+                lines = self._call(rival, display)
             self.rival_lines += lines
             self._calls_by_client.setdefault(rival.client, []).append(lines)
         display = OutcomeDisplay(
@@ -173,13 +178,22 @@ class FaultWriter:
         definitions = []
         for client, calls in sorted(self._calls_by_client.items()):
             names[client] = self.calls.names.variable(f"process_{ascii_lowercase[client]}")
-            body = []
-            for index, lines in enumerate(calls):
-                if index == 0 or marks_each_call:
-                    body.append(f"{self.use(begin_call)}()")
-                body += lines
-            definitions += self.define_synchronously(names[client], with_own_handle(self.calls, body, client))
+            body = self._process_body(client, calls, marks_each_call=marks_each_call)
+            definitions += self.define_synchronously(names[client], body)
         return names, definitions
+
+    def _process_body(self, client: int, calls: Sequence[Sequence[str]], *, marks_each_call: bool) -> list[str]:
+        """A rival that has opened its handle within the race has only one call, and ``open`` takes turns, too."""
+        mark = f"{self.use(begin_call)}()"
+        for rival in self._event.rivals:
+            if rival.client == client and rival.trace and rival.trace.began_with_open:
+                return [mark, *(calls[0] if rival.stopped_in_open else with_own_handle(self.calls, calls[0], client))]
+        body = []
+        for index, lines in enumerate(calls):
+            if index == 0 or marks_each_call:
+                body.append(mark)
+            body += lines
+        return with_own_handle(self.calls, body, client)
 
     def define_synchronously(self, name: str, body: Sequence[str]) -> list[str]:
         """Define an ordinary function, even if its body is asynchronous."""

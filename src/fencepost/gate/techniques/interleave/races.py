@@ -36,6 +36,8 @@ class Race:
     rivals: tuple[Calls, ...]
     is_pause: bool = False
     """Whether the only rival is a wait that stands for a short pause of the call; see ``pauses``."""
+    rival_opens: bool = False
+    """Whether the only rival opens its handle within the race; see ``second_open``."""
 
     @property
     def actors(self) -> tuple[Calls, ...]:
@@ -43,7 +45,10 @@ class Race:
 
     @property
     def workload(self) -> Workload:
-        return tuple(sorted(tuple(call.function for call in calls) for calls in self.actors))
+        names = [tuple(call.function for call in calls) for calls in self.actors]
+        if self.rival_opens:
+            names[-1] = ("open", *names[-1])
+        return tuple(sorted(names))
 
     @property
     def lets_time_pass(self) -> bool:
