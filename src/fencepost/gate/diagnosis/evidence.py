@@ -174,6 +174,11 @@ class TrialEvidence:
         return self.has_wrong_results(race) and any(call.stopped_in_open for call in errors)
 
     @property
+    def has_scheduled_open(self) -> bool:
+        """Whether ``interleave`` has made ``open`` a part of a race. It does so after the calls alone have passed."""
+        return self._has_fault((faults.Scheduled,)) and any(call.trace.began_with_open for call in self.suspect_race)
+
+    @property
     def fork_ending(self) -> str | None:
         """How a fork has ended in the middle of a call, if one has: a key of ``faults.ENDINGS``."""
         endings = [fault.ending for fault in self._injected if isinstance(fault, faults.ForkEndsDuringCall)]

@@ -11,6 +11,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary
 from fencepost.gate.diagnosis.phrases import joined
+from fencepost.gate.diagnosis.second_open import RECOVERY_HELP, RECOVERY_MESSAGE
 from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
 from fencepost.model.base import LOCKED
 
@@ -48,6 +49,7 @@ def explain_race(evidence: TrialEvidence, counterfactuals: Counterfactuals) -> C
         rules = _Rules(evidence, counterfactuals, race)
         conclusion = (
             rules.removed_lock()
+            or rules.early_recovery()
             or rules.partial_write()
             or rules.inconsistent_read()
             or rules.lost_update()
@@ -98,6 +100,7 @@ class _Rules:
     def __init__(self, evidence: TrialEvidence, counterfactuals: Counterfactuals, race: Sequence[TracedCall]) -> None:
         self._counterfactuals = counterfactuals
         self._race = race
+        self._has_scheduled_open = evidence.has_scheduled_open
         self._has_wrong_results = evidence.has_wrong_results(race)
         self._is_only_suspect = self._has_wrong_results or (len(evidence.races) == 1 and evidence.faulted is None)
         self._pairs = [(one, other) for one, other in permutations(race, 2) if one.actor != other.actor]
@@ -116,6 +119,20 @@ class _Rules:
                     Kind.RACE_CONDITION, message, [old.step, new.step, deletion], deletion.event.stack
                 )
                 return replace(conclusion, help=KEEP_THE_LOCK_FILE)
+        return None
+
+    def early_recovery(self) -> Conclusion | None:
+        """``open`` changes what a call has written, such as its claim or its temporary file, before that is done."""
+        if not self._has_scheduled_open:  # in a crowd, any bug can coincide with an ``open`` that changes nothing
+            return None
+        for opener, worker in self._pairs:
+            recoveries = [step for step in opener.steps if step.in_open and not step.impact.inserts]
+            for claim, recovery in product(worker.commits, recoveries):
+                later = [step for step in worker.own_steps if step.time_ns > recovery.time_ns and step.impact.writes]
+                if later and claim.time_ns < recovery.time_ns and claim.writes & recovery.impact.writes:
+                    steps = [claim.step, later[0], recovery]
+                    conclusion = self._conclusion(Kind.EARLY_RECOVERY, RECOVERY_MESSAGE, steps, recovery.event.stack)
+                    return replace(conclusion, help=RECOVERY_HELP)
         return None
 
     def partial_write(self) -> Conclusion | None:

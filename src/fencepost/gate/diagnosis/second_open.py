@@ -14,7 +14,8 @@ from fencepost.gate.diagnosis.phrases import outcome
 from fencepost.gate.diagnosis.timelines import TEXT_WIDTH
 from fencepost.gate.target.target import Target
 
-_HELP = (
+RECOVERY_MESSAGE = "open() takes unfinished work away from a process that is still running"
+RECOVERY_HELP = (
     "recover only the jobs whose lease has expired;"
     " if only one process uses the storage at a time, set ALONE = True in the check file"
 )
@@ -33,10 +34,10 @@ def diagnose_second_open(evidence: TrialEvidence, counterfactuals: Counterfactua
     return Diagnostic(
         kind=Kind.EARLY_RECOVERY,
         trigger=Trigger.SECOND_OPEN,
-        message="open() takes unfinished work away from a process that is still running",
+        message=RECOVERY_MESSAGE,
         location=location_of(CallSite(code.co_filename, code.co_firstlineno, code.co_qualname)) if code else None,
         actors=evidence.actors,
         timeline=timeline,
         difference=replace(difference, reference="an open handle gives") if difference else None,
-        help=_HELP,
+        help=RECOVERY_HELP,
     )

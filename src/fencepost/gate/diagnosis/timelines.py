@@ -94,7 +94,7 @@ class _Builder:
     def __init__(self, evidence: TrialEvidence, conclusion: Conclusion, locator: Locator) -> None:
         self._locator = locator
         self._key_steps = set(conclusion.steps)
-        self._opens_race = evidence.fails_to_open_concurrently
+        self._opens_race = evidence.has_scheduled_open or evidence.fails_to_open_concurrently
         self._stack = conclusion.stack
         self._shows_remarks = evidence.trigger is Trigger.NONE  # otherwise they only repeat what the traces show
         self._arguments = [argument for call in evidence.calls for argument in call.operation.call.arguments]

@@ -51,6 +51,8 @@ class Actors(Backend):
             Caller(session, number, calls, pauses_at_start=race.lets_time_pass and number == 0)
             for number, calls in enumerate(race.actors)
         ]
+        # The first call of any other actor opens its handle, so that the requests of ``open`` are steps.
+        self._opened_before = self._callers[:1] if race.rival_opens else self._callers
         self._shared_clock: SharedClock | None = None  # threads need none
 
     def run_in_threads(self, choose: Chooser) -> Execution:
@@ -64,7 +66,8 @@ class Actors(Backend):
 
         hosts = []
         for client, caller in enumerate(self._callers, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
-            clients.open(client)
+            if caller in self._opened_before:
+                clients.open(client)
             hosts.append(ThreadHost(partial(caller.make_calls, client), partial(submit, client, caller)))
         with self._restoring_activity():
             try:
@@ -78,7 +81,9 @@ class Actors(Backend):
         self._shared_clock = SharedClock(session.clock)
         session.call_log.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
         hosts = [
-            ProcessHost(caller.make_calls_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
+            ProcessHost(
+                caller.make_calls_in_fork, on_entry=partial(self._open_in_fork, caller), on_exit=session.clients.close
+            )
             for caller in self._callers
         ]
         with self._restoring_activity():
@@ -89,6 +94,10 @@ class Actors(Backend):
                 session.call_log.tickets.update(outcome.value.tickets)
         self._shared_clock.catch_up()
         return execution
+
+    def _open_in_fork(self, caller: "Caller") -> None:
+        if caller in self._opened_before:
+            self._session.clients.open()
 
     def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes it
         self._callers[actor.number].handover.pause()

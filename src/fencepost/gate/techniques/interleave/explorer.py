@@ -200,6 +200,8 @@ class Explorer:
         """The first race in each sort of scenario gets new handles, on which a call may take other paths."""
         if self._needs_processes:
             return Hosting.PROCESSES
+        if race.rival_opens:
+            return Hosting.THREADS
         scenario = race.scenario
         sort = (scenario.outcome, scenario.changes_state)
         if sort not in self._had_new_handles:
