@@ -13,7 +13,7 @@ The races are chosen in this order:
    with it, and each scenario with its most promising rival. Further pairs follow, within a budget.
 2. A lease that expires while its holder is paused, and that another actor takes over. Then, in each scenario, whatever
    expires between two requests of the call (see ``pauses``).
-3. An actor with two or three calls, which can change a row and change it back.
+3. An actor with two or three calls, which can change a row and change it back. Then one that opens its handle.
 4. The same races with more preemptions, and lastly three actors.
 
 Actors start as threads. A failure counts only if it also occurs with a process for each actor, unless processes cannot
@@ -34,7 +34,7 @@ from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.interleave.explorer import Explorer, Limits
 from fencepost.gate.techniques.interleave.races import Race, Races, digest
 from fencepost.gate.techniques.interleave.removed_locks import around_removal
-from fencepost.gate.techniques.interleave.second_open import SECOND_OPEN, check_second_open
+from fencepost.gate.techniques.interleave.second_open import SECOND_OPEN, check_second_open, races_with_open
 from fencepost.gate.techniques.interleave.tasks import race_tasks
 from fencepost.gate.techniques.interleave.trials import ThreadsDiffer
 from fencepost.model.base import WAIT, Call
@@ -128,6 +128,7 @@ class _Stages:
         if not self._context.target.defines(WAIT):  # that function ages stored data, but not what a call has read
             self._explore_expiries(explorer)
         self._explore_sequences(explorer)
+        self._explore_opens(explorer)
         self._explore_removed_locks(explorer)
         self._explore_in_depth(explorer)
         self._explore_triples(explorer)
@@ -175,6 +176,11 @@ class _Stages:
         _explore_until(explorer, end, chain(islice(early_returns, 1), overtaken), self._one_preemption)
         end = min(end, self._end_of_stage(explorer, SCHEDULES_OF_DIVISIBLE_CALLS))
         _explore_until(explorer, end, divisible, self._one_preemption)
+
+    def _explore_opens(self, explorer: Explorer) -> None:
+        if self._context.part != SHORT:
+            for race in races_with_open(self._context, self._first_of_each(self._context.exploration.behavior_of)):
+                explorer.explore(race, self._one_preemption)
 
     def _explore_removed_locks(self, explorer: Explorer) -> None:
         triples = round_robin(
