@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.building_blocks.clock_readings import ThreadHandover
 from fencepost.gate.building_blocks.moments import Moment, moments_of
 from fencepost.gate.building_blocks.rivals import draw_rivals, have_overlapped, run_and_shrink
 from fencepost.gate.engine.clients import FIRST_CLIENT
@@ -86,24 +87,28 @@ def _race(
     trial = Trial(session, scenario)
     own_operations: list[Operation] = []
     rival_operations: list[Operation] = []
+    handover = ThreadHandover(session.clock)
 
     def make_call() -> None:
+        handover.add_this_thread()
         own_operations.append(trial.call(scenario.call))
 
     def make_rival_calls() -> None:
+        handover.add_this_thread()
         for rival in filter(trial.can_call, rivals):
             rival_operations.append(trial.call(rival))  # noqa: PERF401 - keep those that were made if one raises
 
     session.clients.open()
     session.target.instruments.untrace_shared_connections()
     fault: Fault
-    if moment is None:
-        fault = ThreadsRacing()
-        at_once(make_call, make_rival_calls)
-    else:
-        fault = ThreadPreempted(moment.at, rival_pause.at if rival_pause else None)
-        rival_matcher = rival_pause.matcher() if rival_pause else no_moment
-        preempt_at_moment(make_call, moment.matcher(), make_rival_calls, rival_matcher)
+    with session.clock.on_reading(handover.note_reading):
+        if moment is None:
+            fault = ThreadsRacing()
+            at_once(make_call, make_rival_calls)
+        else:
+            fault = ThreadPreempted(moment.at, rival_pause.at if rival_pause else None)
+            rival_matcher = rival_pause.matcher() if rival_pause else no_moment
+            preempt_at_moment(make_call, moment.matcher(), make_rival_calls, rival_matcher)
 
     if any(map(_was_refused, rival_operations)):
         raise Unsupported("the handle cannot be used from a second thread")

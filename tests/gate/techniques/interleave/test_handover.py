@@ -37,12 +37,31 @@ async def alert(handle):
 async def count(handle):
     return handle[0].execute("SELECT count(*) FROM alerts").fetchone()
 """
+UNDER_A_LOCK_OF_THREADS = """
+import os, threading, time
+THREADS = True
+def open(path):
+    os.makedirs(path, exist_ok=True)
+    return path, threading.Lock()
+def alert(handle):
+    os.getpid()  # a moment before the lock
+    with handle[1]:
+        os.getpid()  # and one within it
+        os.mkdir(f"{handle[0]}/{time.time():.3f}")
+def count(handle):
+    with handle[1]:
+        return len(os.listdir(handle[0]))
+"""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("source", [UNDER_A_FILE_LOCK, UNDER_A_LOCK_OF_TASKS], ids=["processes", "tasks"])
-def test_names_that_are_derived_from_the_time_do_not_collide(tmp_path, source):
-    assert_passed(check_source(tmp_path, source, Check("interleave", "alert", seed=1, effort=0.1)))
+@pytest.mark.parametrize(
+    ("source", "technique"),
+    [(UNDER_A_FILE_LOCK, "interleave"), (UNDER_A_LOCK_OF_TASKS, "interleave"), (UNDER_A_LOCK_OF_THREADS, "threads")],
+    ids=["processes", "tasks", "threads"],
+)
+def test_names_that_are_derived_from_the_time_do_not_collide(tmp_path, source, technique):
+    assert_passed(check_source(tmp_path, source, Check(technique, "alert", seed=1, effort=0.1)))
 
 
 def test_time_passes_only_if_another_call_has_run():

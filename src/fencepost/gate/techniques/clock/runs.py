@@ -11,12 +11,13 @@ import psutil
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.clock_readings import is_reading
 from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Snapshot
 from fencepost.gate.techniques.clock.changes import ClockPlan
-from fencepost.gate.techniques.clock.sources import Reading, is_reading, readings_in
+from fencepost.gate.techniques.clock.sources import Reading, readings_in
 from fencepost.gate.violations.problems import ClockSource
 from fencepost.gate.violations.timeline import ClockChanged, ClockSet, TimelineStep
 from fencepost.model.base import WAIT, Call, Raised

@@ -4,17 +4,14 @@ import linecache
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from types import FrameType
 
-from fencepost.base.call_sites import CallStack, is_under_test
+from fencepost.base.call_sites import CallStack
 from fencepost.findings.traces import CallTrace, Command, FileAction, FileOperation, Statement
 from fencepost.gate.violations.problems import ClockSource
-from fencepost.storage.sqlite import clock as sqlite_clock
 
 _SQL_READS_CLOCK = re.compile(r"\b(now|\w+_timestamp|timeofday|current_(date|time)|localtime(stamp)?)\b", re.IGNORECASE)
 _REDIS_MAY_READ_CLOCK = frozenset({"TIME", "EVAL", "EVALSHA", "FCALL"})  # expiring keys follow any change correctly
 _USES_FILE_TIMES = re.compile(r"(st_|get)[mc]time")
-_IRRELEVANT_READERS = ("fencepost", "logging")
 
 
 @dataclass(frozen=True)
@@ -23,14 +20,6 @@ class Reading:
 
     source: ClockSource
     stack: CallStack
-
-
-def is_reading(frame: FrameType) -> bool:
-    """Return whether this frame asks for the time on behalf of the code under test."""
-    module = str(frame.f_globals.get("__name__"))
-    return (
-        is_under_test(frame) or module == sqlite_clock.__name__ or module.partition(".")[0] not in _IRRELEVANT_READERS
-    )
 
 
 def readings_in(trace: CallTrace, *, has_server: bool) -> Iterator[Reading]:
