@@ -16,9 +16,10 @@ from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.once_per_process import variables_to_restore
 from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.inference.baseline import Baseline
-from fencepost.gate.inference.inferred import InferredModel, with_inferred_model
+from fencepost.gate.inference.inferred import InferredModel, with_inferred_model, with_model_from
 from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warnings
 from fencepost.gate.inference.lock_recognition import find_lock
+from fencepost.gate.inference.random_orders import find_random_orders, random_order_warnings
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
 from fencepost.gate.queues.measurement import measure
 from fencepost.gate.queues.situations import QueueExploration
@@ -126,6 +127,7 @@ class CallSuite(Suite):
         """Verify an inferred model. If that fails because ``open`` recovers unfinished work, infer another."""
         try:
             model.require_useful_calls()
+            model = self._allow_for_random_orders(model)
             model.choose_probes()
             if not self._settings.is_known_to_repeat:
                 self._require_repeatable_results()
@@ -134,13 +136,28 @@ class CallSuite(Suite):
             if not parts:
                 raise
             model.baseline.stop()
-            self._target = with_inferred_model(replace(self._target, recovered_parts=parts), model.baseline.resources)
-            self._explorations = {(): Exploration(self._target)}
-            _prepare_for_fork(self._explorations[()], Profile(), Check("open", part=""))
-            self._complete_model(cast(InferredModel, self._target.model))
+            recovering = with_inferred_model(replace(self._target, recovered_parts=parts), model.baseline.resources)
+            self._complete_model(self._explore_instead(recovering))
             return
+        for warning in random_order_warnings(self._target, model.baseline.random_orders):
+            post(Topic.UNCHECKED, warning)
         for warning in unobserved_data_warnings(self._target, model):
             post(Topic.UNCHECKED, warning)
+
+    def _allow_for_random_orders(self, model: InferredModel) -> InferredModel:
+        """Return the model, or a new one if the order of some lists must not count."""
+        baseline = model.baseline
+        baseline.random_orders = find_random_orders(self._target, model)
+        if not baseline.random_orders:
+            return model
+        return self._explore_instead(with_model_from(self._target, baseline))
+
+    def _explore_instead(self, target: Target) -> InferredModel:
+        """Replace the target by one with a new inferred model, and return that model."""
+        self._target = target
+        self._explorations = {(): Exploration(target)}
+        _prepare_for_fork(self._explorations[()], Profile(), Check("open", part=""))
+        return cast(InferredModel, target.model)
 
     def _require_repeatable_results(self) -> None:
         """Raise ``ConfigError`` unless the calls give the results of the baseline again.
