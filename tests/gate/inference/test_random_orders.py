@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.findings.kinds import Kind
 from fencepost.gate.results import Reproduction
-from fencepost.gate.runner import Check, Status
+from fencepost.gate.runner import Check, Runner, Status
 from tests.check_files import run_checks, write_check_file
 from tests.cli.helpers import fencepost
 from tests.gate.techniques.support import assert_passed, check_source, replace_once
@@ -57,6 +57,11 @@ def test_the_verdict_names_the_operation_and_the_clock_is_not_blamed(tmp_path):
     process = fencepost(tmp_path, "gate", write_check_file(tmp_path, RIDES + READERS["listing"]), "-kclock", "--strict")
     assert process.returncode == 0, process.stdout
     assert "listing() returns items in an order that differs between runs" in process.stdout
+
+
+def test_a_further_runner_verifies_its_own_model(tmp_path):
+    with Runner(write_check_file(tmp_path, RIDES + READERS["listing"])) as runner:
+        assert runner.must_repeat
 
 
 def test_the_order_of_rows_with_random_ids_counts_if_it_repeats(tmp_path):

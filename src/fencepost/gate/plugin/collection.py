@@ -59,7 +59,7 @@ class TargetFile(pytest.File):
         else:
             self._idle_runners.append(runner)
             self._techniques = runner.techniques
-            self._is_known_to_repeat = not runner.recovers_in_open
+            self._is_known_to_repeat = not runner.must_repeat
             self._survey = runner.survey
             self.guarantees = runner.guarantees
 

@@ -79,11 +79,14 @@ class CallSuite(Suite):
             for technique in techniques
         }
         survey = self._survey
+        model = self._target.model
+        has_random_orders = isinstance(model, InferredModel) and bool(model.baseline.random_orders)
         return Ready(
             checks_in_order(techniques, self._target),
             extra_checks=[],
             techniques=infos,
-            recovers_in_open=bool(self._target.recovered_parts),
+            # Another runner may miss a random order, and must not blame a fault for it.
+            must_repeat=bool(self._target.recovered_parts) or has_random_orders,
             guarantees=survey.table(self._target.judge) if survey and self._target.judge else None,
             survey=survey.encode() if survey else "",
         )

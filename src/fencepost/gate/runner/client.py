@@ -73,7 +73,7 @@ class Runner:
         self.checks = ready.checks
         self.extra_checks = ready.extra_checks
         self.techniques = ready.techniques
-        self.recovers_in_open = ready.recovers_in_open
+        self.must_repeat = ready.must_repeat
         self.guarantees = ready.guarantees
         self.survey = ready.survey
 

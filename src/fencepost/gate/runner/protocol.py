@@ -40,8 +40,8 @@ class Ready:
     """Checks that run only if the user names them."""
     techniques: dict[str, TechniqueInfo]
     """The techniques by name. Every technique of ``checks`` and ``extra_checks`` is included."""
-    recovers_in_open: bool = False
-    """If so, each runner must repeat the calls of the baseline, since that is how it chooses its model."""
+    must_repeat: bool = False
+    """Whether each runner must repeat the calls of the baseline, in order to choose or to verify its model."""
     guarantees: GuaranteeTable | None = None
     """Present if the model is ``QueueGuarantees``."""
     survey: str = ""
@@ -58,7 +58,7 @@ class Ready:
             checks=[Check.from_json(check) for check in data["checks"]],
             extra_checks=[Check.from_json(check) for check in data["extra_checks"]],
             techniques={name: TechniqueInfo(**info) for name, info in data["techniques"].items()},
-            recovers_in_open=data["recovers_in_open"],
+            must_repeat=data["must_repeat"],
         )
 
 
