@@ -87,6 +87,12 @@ def test_a_server_may_skip_serial_numbers_after_a_crash(tmp_path):
     assert [(result.status, result.message) for result in results] == [(Status.PASSED, ""), (Status.PASSED, "")]
 
 
+def test_every_race_starts_before_the_power_loss(tmp_path):
+    with Runner(write_check_file(tmp_path, QUEUE)) as runner:
+        names = [check.name for check in sorted(runner.checks, key=lambda check: check.priority)]
+    assert max(names.index(f"interleave[{name}]") for name in ("add", "take")) < names.index("power_cut[1]")
+
+
 def test_a_parameter_with_the_name_of_an_operation_receives_its_result(tmp_path):
     table = run_check(write_check_file(tmp_path, OPEN + ADD + CLAIM_AND_DONE), ANSWERS).output
     assert "  True                 after add('a'), claim(), done(t1)" in table

@@ -27,7 +27,7 @@ from fencepost.gate.queues.stories import find_witnesses
 from fencepost.gate.queues.survey import TICKETS_STAY, Survey
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
-from fencepost.gate.results import Check, Result, Status, Variants
+from fencepost.gate.results import Check, Priority, Result, Status, Variants
 from fencepost.gate.runner.check_job import CheckJob, CheckReport
 from fencepost.gate.runner.child import Hang
 from fencepost.gate.runner.confirmation import Confirmer
@@ -39,6 +39,7 @@ from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.module_state import Variable
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile
+from fencepost.gate.techniques.interleave.technique import Interleave
 from fencepost.gate.techniques.replay import Replay, repeat_baseline
 
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
@@ -78,11 +79,12 @@ class CallSuite(Suite):
             technique.name: TechniqueInfo(technique.summary, technique.profile.runs_in_chaos)
             for technique in techniques
         }
+        checks = checks_in_order(techniques, self._target)
         survey = self._survey
         model = self._target.model
         has_random_orders = isinstance(model, InferredModel) and bool(model.baseline.random_orders)
         return Ready(
-            checks_in_order(techniques, self._target),
+            _with_races_first(checks) if self._target.is_inferred else checks,
             extra_checks=[],
             techniques=infos,
             # Another runner may miss a random order, and must not blame a fault for it.
@@ -318,6 +320,17 @@ class CallSuite(Suite):
                 return CheckReport(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
             case StalledChild(seconds):
                 return CheckReport(endings.killed_at_limit(seconds))
+
+
+def _with_races_first(checks: list[Check]) -> list[Check]:
+    """Let the races of each operation start before the long checks of faults, such as ``power_cut``.
+
+    That suits a file without a model. With one, ``replay`` should come first, since it explains a plain bug best.
+    """
+    return [
+        replace(check, priority=min(check.priority, Priority.CHEAP)) if check.technique == Interleave.name else check
+        for check in checks
+    ]
 
 
 def _open_and_close(context: CheckContext) -> None:
