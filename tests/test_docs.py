@@ -13,6 +13,7 @@ import pytest
 
 import _fencepost_pytest
 import fencepost
+from fencepost.model.queue_guarantees import GUARANTEES
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
@@ -172,6 +173,11 @@ def test_the_api_page_has_every_fixture():
     fixtures = {name for name in vars(_fencepost_pytest) if name.startswith("fencepost_")}
     assert fixtures
     assert fixtures <= documented_objects().keys()
+
+
+def test_the_manual_states_each_guarantee_of_a_queue():
+    rows = re.findall(r"^\| `([\w-]+)` \| (.*?) \|", (ROOT / "docs" / "guarantees.md").read_text(), re.MULTILINE)
+    assert rows[: len(GUARANTEES)] == [(each.name, f"{each.sentence.capitalize()}.") for each in GUARANTEES]
 
 
 def update_page(path):

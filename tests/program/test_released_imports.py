@@ -9,7 +9,8 @@ pytestmark = pytest.mark.unit
 RELEASED_TOOLS = {
     "fencepost": """
         at_once awaited before_statement begin_call beside_a_copy both_halfway cancelled confirm_bug copied_within did
-        in_a_copy in_own_loop in_turns in_two_threads interrupted killed meanwhile python while_read while_written
+        in_a_copy in_own_loop in_turns in_two_threads interrupted killed meanwhile python temporary_server while_read
+        while_written
     """,
     "fencepost.program.clocks": "set_clock",
     "fencepost.program.django_connections": "django_connection_of",
@@ -31,6 +32,7 @@ RELEASED_TOOLS = {
     "fencepost.program.power_loss": "integrity_check restore_files unpacked",
     "fencepost.program.recovery": "as_if_already_open",
     "fencepost.program.shared_connections": "forks_share_connection",
+    "fencepost.program.skipped_time": "control_time skip_time",
     "fencepost.program.sqlalchemy_engines": "warm_up_engines",
     "fencepost.program.sqlite": "during_write statements",
     "fencepost.program.threads": "other_threads",

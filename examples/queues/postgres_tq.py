@@ -1,0 +1,42 @@
+"""postgres-tq 1.2.1: PostgreSQL. A refused `reschedule` raises."""
+
+from postgrestq import TaskQueue
+
+import fencepost
+from fencepost import QueueGuarantees
+
+STORAGE = "postgresql"
+MODEL = QueueGuarantees()
+
+
+@fencepost.setup
+def install(url):
+    TaskQueue(url, "jobs", create_table=True)
+
+
+def open(url):
+    return TaskQueue(url, "jobs")
+
+
+def close(q):
+    q.pool.close()
+
+
+def put(q, job):
+    q.add({"name": job}, lease_timeout=30)
+
+
+def claim(q):
+    return (found[0]["name"], found[1]) if (found := q.get())[0] else None
+
+
+def ack(q, id):
+    return q.complete(id) == 1
+
+
+def nack(q, id):
+    q.reschedule(id, decrease_ttl=True)
+
+
+def sweep(q):
+    q.check_expired_leases()
