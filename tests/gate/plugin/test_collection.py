@@ -37,7 +37,9 @@ def test_only_a_further_runner_is_told_that_the_results_repeat(request, tmp_path
 
     def start_runner(_path, settings, _context):
         told.append(settings.is_known_to_repeat)
-        return SimpleNamespace(must_repeat=False, survey="", techniques={}, run=run, close=lambda: None)
+        return SimpleNamespace(
+            must_repeat=False, survey="", guarantees=None, techniques={}, run=run, close=lambda: None
+        )
 
     def run(check):
         if check.part == "first":  # its runner is busy now
