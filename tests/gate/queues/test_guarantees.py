@@ -246,4 +246,4 @@ def test_chaos_says_which_guarantees_it_leaves_out(tmp_path):
 def test_a_command_that_needs_an_exact_model_says_so(command, tmp_path):
     run = python("-m", "fencepost", command, leased.check_file(tmp_path, leased.Ordinary), directory=tmp_path)
     assert run.returncode == 2
-    assert "only `fencepost gate` and `fencepost chaos` can use QueueGuarantees" in " ".join(run.stderr.split())
+    assert "only `fencepost gate` and `fencepost chaos` can use QueueGuarantees" in " ".join(run.stdout.split())
