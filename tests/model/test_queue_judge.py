@@ -147,6 +147,8 @@ def test_a_restart_ends_the_claims_of_a_queue_without_leases():
         ("put a", "claim 1, claim 2 a", "sweep", []),
         (f"{HELD}, wait 120", "sweep raises, sweep", "claim 2 a", []),
         (HELD, "ack 1 raises, sweep", PATIENCE, []),
+        (HELD, "nack 1 no, sweep", "wait 5, claim 2 a", []),
+        (TAKEN_OVER, "nack 1 no, sweep", "wait 5, claim 3 a", ["stale-nack"]),
         (HELD, "ack 1 yes, extend 1 yes", "wait 120, claim 2 a", ["ack-is-final"]),
     ],
 )

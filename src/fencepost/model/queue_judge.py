@@ -284,9 +284,10 @@ class QueueJudge(Model):
         return call.function == Role.SWEEP or super().excused(call, reply)
 
     def beside(self, state: State, call: Call) -> list[Step]:
-        """A call with several transactions may fail in a later one."""
-        error = ANY_ERROR if call.function in TICKET_ROLES else LOCKED
-        return [(after, error) for after in dict.fromkeys(after for after, _ in self._steps(state, call))]
+        """A call may take effect and yet fail: in a later transaction, or in a retry after a lost response."""
+        failures = REFUSALS if call.function in TICKET_ROLES else (LOCKED,)
+        afters = dict.fromkeys(after for after, _ in self._steps(state, call))
+        return [(after, failure) for after in afters for failure in failures]
 
     def between(self, state: State, call: Call) -> Sequence[State]:
         """An ack may end the lease before it marks the job as done."""
