@@ -231,7 +231,7 @@ def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
             "import os\nos._exit(0)\nMODEL = 1",
             "error: {directory}/mine.py: the process exited while importing this file",
         ),
-        ("MODEL = 1", "mine.py:1: MODEL must be an instance of fencepost.Model"),
+        ("MODEL = 1", "mine.py:1: MODEL must be QueueGuarantees() or an instance of fencepost.Model"),
         (ENDLESS_MODEL + "def observe(path): pass", "the model has too many states to explore"),
         (ENDLESS_MODEL.replace("state + 1", "0"), "cannot read the stored state; define observe(path) or Model.probes"),
         (

@@ -268,7 +268,7 @@ MISTAKES = {
     ),
     "not a model": (
         f"{OPEN}MODEL = 3",
-        "mine.py:2: MODEL must be an instance of fencepost.Model, such as LeaseQueue(), not 3",
+        "mine.py:2: MODEL must be QueueGuarantees() or an instance of fencepost.Model, not 3",
     ),
     "missing operations": (
         f"{OPEN}import fencepost\nMODEL = fencepost.LeaseQueue(acks=False)",
