@@ -82,6 +82,8 @@ def evaluate_time_function(now: Callable[[], datetime], name: str, *arguments: o
     """Return the result of SQLite's own function, with an explicit time in place of "now"."""
     format_count = 1 if name == "strftime" else 0
     time_arguments = arguments[format_count:] or ("now",)  # without a time value, the functions mean "now"
+    if str(time_arguments[0]).lower() in ("subsec", "subsecond"):  # so does this modifier in place of a time value
+        time_arguments = ("now", *time_arguments)
     now_text = now().replace(tzinfo=None).isoformat(sep=" ", timespec="milliseconds")
     values = list(arguments[:format_count])
     values.extend(now_text if str(argument).lower() == "now" else argument for argument in time_arguments)

@@ -59,6 +59,7 @@ WORKER = WakeSource(lambda: True)
 class _SharedTimes(ctypes.Structure):
     _fields_ = (  # type: ignore[mutable-override]  # ctypes reads it only once
         ("skipped_ns", ctypes.c_int64),
+        ("leaps", ctypes.c_int64),
         ("last_jump_ns", ctypes.c_int64),
         ("last_work_ns", ctypes.c_int64),
         ("last_stall_ns", ctypes.c_int64),
@@ -70,6 +71,7 @@ class _SharedTimes(ctypes.Structure):
         ("is_exempt", ctypes.c_bool * THREAD_ID_LIMIT),
     )
     skipped_ns: int  # the sum of all jumps
+    leaps: int
     last_jump_ns: int  # by the real clock
     last_work_ns: int  # when any thread last began to wait, by the real clock
     last_stall_ns: int  # by the warped clock
@@ -96,6 +98,11 @@ class TimeWarp:
     def skipped_s(self) -> float:
         """The sum of all jumps so far."""
         return self._shared.skipped_ns / 1e9
+
+    @property
+    def leaps(self) -> int:
+        """How often ``leap`` has been called."""
+        return self._shared.leaps
 
     def monotonic_ns(self) -> int:
         """Return the warped time in nanoseconds."""
@@ -168,6 +175,7 @@ class TimeWarp:
 
     def leap(self, distance_ns: int) -> None:
         """Advance the clock, whatever the threads are doing."""
+        self._shared.leaps += 1
         self._skip(distance_ns, ())
 
     def announce_wait(self, thread_id: int, end_ns: int) -> None:

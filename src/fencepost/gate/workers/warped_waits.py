@@ -175,17 +175,27 @@ def _warped_receive(warp: TimeWarp, method: str) -> AbstractContextManager[None]
     def receive(connection: socket.socket, *arguments: Any, **options: Any) -> Any:
         has_no_flags = len(arguments) == 1  # a flag such as MSG_DONTWAIT changes whether the call blocks
         timeout_s = connection.gettimeout()
-        if has_no_flags and timeout_s != 0 and (peer := _peer_of(connection)) is not _Peer.UNKNOWN:
-            poller = select.poll()
-            poller.register(connection, select.POLLIN)
-            is_ready = warp.wait(lambda seconds: poller.poll(seconds * 1000), timeout_s, _source_of(warp, {peer}))
-            if not is_ready and peer is _Peer.REDIS and warp.is_fast_forwarding:
-                is_ready = poller.poll(REDIS_CATCH_UP_MS)  # the jump may also have passed the server's own timeout
-            if not is_ready:
-                raise TimeoutError("timed out")  # as the socket itself would
+        peer = _peer_of(connection) if has_no_flags and timeout_s != 0 else _Peer.UNKNOWN
+        if peer is not _Peer.UNKNOWN and not _awaits_data(warp, connection, peer, timeout_s):
+            raise TimeoutError("timed out")  # as the socket itself would
         return real_receive(connection, *arguments, **options)
 
     return patched(socket.socket, method, receive)
+
+
+def _awaits_data(warp: TimeWarp, connection: socket.socket, peer: "_Peer", timeout_s: float | None) -> bool:
+    """Wait until the socket has data. Return False on a timeout, unless only the skipped time has caused it."""
+    poller = select.poll()
+    poller.register(connection, select.POLLIN)
+    while True:
+        leaps = warp.leaps
+        if warp.wait(lambda seconds: poller.poll(seconds * 1000), timeout_s, _source_of(warp, {peer})):
+            return True
+        if peer is not _Peer.REDIS:
+            return False
+        if warp.leaps == leaps:  # a leap gives the server no time to respond, so the timeout starts anew after one
+            # A long jump may also have passed the server's own timeout.
+            return warp.is_fast_forwarding and bool(poller.poll(REDIS_CATCH_UP_MS))
 
 
 class _Peer(enum.Enum):

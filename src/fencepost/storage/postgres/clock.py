@@ -21,8 +21,16 @@ from fencepost.storage.time.server_clock import ServerClock
 TICK_NS = 1000
 
 _NOW = r"(\b(now|(clock|statement|transaction)_timestamp)\s*\(\s*\)|\b(current_|local)(timestamp|time|date)\b)"
+# What is left of the current time after a cast, a conversion or a call, as in ``floor(extract(epoch from now()))``.
+_DERIVED_FROM_NOW = re.compile(
+    rf"\w*\([^()]*{_NOW}[^()]*\)|{_NOW}\s*(::\s*\w+|at time zone\s+'[^']*'|[*/]\s*[\d.]+)",
+    re.IGNORECASE,
+)
 # Merely storing the time is harmless. Comparing it, or computing a deadline from it, needs a clock that can be set.
-_COMPUTES_WITH_TIME = re.compile(rf"[-+<>]\s*=?\s*{_NOW}|{_NOW}\s*[-+<>]", re.IGNORECASE)
+_COMPUTES_WITH_TIME = re.compile(rf"([-+<>]\s*=?|\bbetween)\s*{_NOW}|{_NOW}\s*([-+<>]|between\b)", re.IGNORECASE)
+_DEFINITION = re.compile(
+    r"\bcreate\s+(?:or\s+replace\s+)?(?:function|procedure|view)\s+(?:\S+?\.)?\W?(\w+)", re.IGNORECASE
+)
 
 
 class PostgresClock:
@@ -32,14 +40,24 @@ class PostgresClock:
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._check_pid: int | None = None  # the process that runs the check; any other is one of its forks
+        self._routines_with_time: set[str] = set()  # the stored functions and views that compute with the time
 
     def require_control(self, sql: str) -> None:
         """Raise ``ConfigError`` if a statement needs a clock that cannot be set."""
-        if self._server_clock is None and self._python_clock.is_frozen and _COMPUTES_WITH_TIME.search(sql):
+        if self._server_clock is not None:
+            return
+        _, *definitions = _DEFINITION.split(sql)
+        for name, body in zip(definitions[::2], definitions[1::2], strict=True):
+            if self._needs_control(body):
+                self._routines_with_time.add(name.lower())
+        if self._python_clock.is_frozen and self._needs_control(sql):
             raise ConfigError(
                 "a statement computes with the server's current time, but Fencepost cannot control the clock of this "
                 "server; run without --database, on x86-64 Linux with the 'postgres' extra installed"
             )
+
+    def _needs_control(self, sql: str) -> bool:
+        return computes_with_time(sql) or not self._routines_with_time.isdisjoint(re.findall(r"\w+", sql.lower()))
 
     @contextlib.contextmanager
     def running(self, exchange: Exchange) -> Iterator[Callable[[], None]]:
@@ -73,6 +91,16 @@ class PostgresClock:
         if self._server_clock is not None and self._python_clock.is_frozen:
             self._python_clock.advance(self._server_clock.lead_ns() / 1e9)
             self._server_clock.freeze()
+
+
+def computes_with_time(sql: str) -> bool:
+    """Return whether the SQL compares the current time or adds to it, even after converting it."""
+    replaced = 1
+    while replaced:
+        if _COMPUTES_WITH_TIME.search(sql):
+            return True
+        sql, replaced = _DERIVED_FROM_NOW.subn(" current_time ", sql)
+    return False
 
 
 def _is_blocked(exchange: Exchange) -> bool:

@@ -44,6 +44,9 @@ class OwnRedisServer:
 
     def confine(self, _connection: socket.socket, packet: bytes) -> bytes:
         """Return the packet unchanged: the code under test may use all databases of this server."""
+        if b"WAITAOF" in packet.upper():  # it waits for an fsync, which is too slow to be the default
+            with AdminConnection(self.url) as connection:  # a fork or a thread cannot share ``admin``
+                connection.execute("CONFIG", "SET", "appendfsync", "always")
         return packet
 
     def flush(self) -> None:

@@ -17,7 +17,7 @@ from fencepost.findings.traces import Statement
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce
 from fencepost.storage.interception.tracing import record
-from fencepost.storage.sqlite.clock import follow_clock
+from fencepost.storage.sqlite.clock import follow_clock, warn_of_untrusted_schema
 from fencepost.storage.sqlite.connections import RoutedConnection, Watch, extended
 from fencepost.storage.sqlite.library import database_pointer, set_busy_timeout
 from fencepost.storage.time.clock import VirtualClock
@@ -126,6 +126,8 @@ class SqliteInterceptor(Interceptor):
             set_busy_timeout(database, self.lock_timeout_ms or 0)
             if match := _SETS_TIMEOUT.search(statement):
                 watch.has_own_timeout = match["positive"] is not None
+        if self._sql_follows_clock:
+            warn_of_untrusted_schema(statement)
         announce(Failpoint(FailpointKind.STATEMENT, statement))
         record(Statement(statement, DataLayer.SQLITE))
 
