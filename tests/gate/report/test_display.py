@@ -118,6 +118,12 @@ def test_a_bug_is_announced_once_while_the_run_goes_on(stream_type, monkeypatch)
     assert "Ctrl-C" in announcement
 
 
+def test_a_warning_is_announced_too():
+    warning = found(status=Status.WARNING)
+    (headline,) = gate_progress([warning], remaining=1, elapsed_s=1, loading_s=0, jobs=1).headlines.values()
+    assert headline.startswith(f"warning: {warning.result.finding.diagnostic.message}")
+
+
 @pytest.mark.parametrize(
     ("finished", "remaining", "elapsed_s", "text"),
     [

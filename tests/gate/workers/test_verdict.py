@@ -182,7 +182,7 @@ def test_a_lost_result_raises_the_error_of_the_driver(driver, error, tmp_path):
 def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
     outcome = run_fencepost(tmp_path, SQLITE_QUEUE + MARKING_WORKER, "gate", "mine.py", "-k", "killed and did")
     assert outcome.status == 0, outcome.output
-    assert outcome.output.count("a completed job is still stored as unfinished") == 1, outcome.output
+    assert outcome.output.count("warning[leftover-data]: a completed job is still stored") == 1, outcome.output
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Describes how far a run has come, and what it has found so far."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Hashable
 from dataclasses import replace
 
 from fencepost.base.text import counted, one_line
@@ -54,10 +54,11 @@ def chaos_progress(outcomes: Collection[CheckOutcome], left_s: float, total_s: f
 
 def _with_findings(text: str, fraction: float, outcomes: Collection[CheckOutcome]) -> Progress:
     groups = group_problems(outcomes)
-    headlines = {}
+    headlines: dict[Hashable, str] = {}
     for group in groups:
-        if group.finding and group.status is Status.FAILED:
+        if group.finding and group.status in (Status.FAILED, Status.WARNING):
             diagnostic = group.finding.diagnostic
             place = f" ({describe_location(diagnostic.location)})" if diagnostic.location else ""
-            headlines[group.cause] = f"{one_line(diagnostic.message)}{place}"
+            level = "warning: " if group.status is Status.WARNING else ""
+            headlines[group.cause, level] = f"{level}{one_line(diagnostic.message)}{place}"
     return Progress(text, fraction, count_groups(groups), headlines)
