@@ -1,10 +1,11 @@
-"""Puts a failpoint after each statement that a worker process sends to SQLite or Redis.
+"""Puts a failpoint after each statement that a worker process sends to SQLite or Redis, or that moves a file.
 
 The failpoint comes after the result, not before the statement: a worker that dies there has changed the storage, but
 has not acted on the change. A statement that raises has no failpoint.
 """
 
 import contextlib
+import functools
 import importlib
 import os
 import re
@@ -18,6 +19,8 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any
 
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import like_builtin
 from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, report_failpoint
 from fencepost.deployment.protocol import Board, FailpointResponse, WorkerFailpointKind
 from fencepost.deployment.statement_labels import TransactionLabels, is_subscription, statement_label
@@ -27,6 +30,7 @@ from fencepost.drivers.sqlite import patch_sqlite
 
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
 FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks
+FILE_OPERATIONS = ("link", "remove", "rename", "replace", "unlink")
 READABLE_REDIS_WORD = re.compile(rb"[ -~]{1,60}")
 
 
@@ -146,6 +150,29 @@ def reporting_sqlite_connection(
             return failpoint_after(board, "COMMIT", labels.label("COMMIT", self) if self.in_transaction else None)
 
     return Connection
+
+
+@contextlib.contextmanager
+def failpoints_in_files(board: Board) -> Iterator[None]:
+    """Report each file below the current directory that is moved or deleted. That is how a job in a file is claimed."""
+    home = os.path.join(os.getcwd(), "")
+
+    def reporting(name: str) -> Callable[..., None]:
+        real_function = getattr(os, name)
+
+        @functools.wraps(real_function)
+        def function(*paths: Any, **options: Any) -> None:
+            names = [os.path.abspath(os.fsdecode(path)).removeprefix(home) for path in paths]
+            label = f"os.{name}" if names and not all(map(os.path.isabs, names)) else None
+            with failpoint_after(board, f"{label} {shlex.join(names)}", label):
+                real_function(*paths, **options)
+
+        return like_builtin(function)
+
+    with contextlib.ExitStack() as stack:
+        for name in FILE_OPERATIONS:
+            stack.enter_context(patched(os, name, reporting(name)))
+        yield
 
 
 def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:

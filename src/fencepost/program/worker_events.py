@@ -95,6 +95,11 @@ def await_takeover(
     if start is None:  # a queue may recover a job in two steps, or after a back-off
         deployment.clock.leap(lease_s)
         start = deployment.run_until(starts_same_job, timeout_s, successor)
+    if start is None:  # or take each of those steps only when a worker starts
+        deployment.signal_worker(successor, signal.SIGKILL)
+        successor.wait()
+        successor = deployment.start_worker(lease_s)
+        start = deployment.run_until(starts_same_job, timeout_s, successor)
     if start is None:
         return None
     deployment.signal_worker(successor, signal.SIGSTOP)

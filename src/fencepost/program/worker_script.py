@@ -23,20 +23,21 @@ def scratch_deployment(
     *,
     settle_s: float,
     command: Sequence[str] = (),
-    use_server: Callable[[str], None] | None = None,
+    use_server: Callable[..., None] | None = None,
 ) -> Deployment:
     """Return a deployment in a new temporary directory, with ``source`` saved as ``check_file``.
 
-    The file ``script`` becomes the ``sitecustomize.py`` of the workers. ``use_server`` is called with the URL on the
+    The file ``script`` becomes the ``sitecustomize.py`` of the workers. ``use_server`` is called with the URLs on the
     command line. This changes ``os.environ``, and installs signal handlers.
     """
-    if use_server and len(sys.argv) != 2:
-        sys.exit(f"usage: python {sys.argv[0]} URL_OF_AN_EMPTY_DATABASE")
+    urls = use_server.__code__.co_argcount if use_server else 0
+    if urls and len(sys.argv[1:]) != urls:
+        sys.exit(f"usage: python {sys.argv[0]}" + " URL_OF_AN_EMPTY_DATABASE" * urls)
     exit_on_termination()
     directory = Path(tempfile.mkdtemp())
     hide_real_databases(directory)
     if use_server:
-        use_server(sys.argv[1])
+        use_server(*sys.argv[1:])
 
     print("logs and data:", directory)
     (directory / "sitecustomize.py").write_bytes(Path(script).read_bytes())
@@ -109,6 +110,11 @@ def use_empty_redis(url: str) -> None:
         if connection.dbsize():
             sys.exit("this database has keys; give the URL of an empty one")
     os.environ["REDIS_URL"] = url
+
+
+def use_both_servers(postgres_url: str, redis_url: str) -> None:
+    use_empty_postgres(postgres_url)
+    use_empty_redis(redis_url)
 
 
 def enqueue_or_exit(deployment: Deployment, jobs: Sequence[str]) -> None:

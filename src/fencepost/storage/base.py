@@ -16,6 +16,7 @@ from fencepost.schedules.actor import Backend
 from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.parts import LogicalContent, Part
+from fencepost.storage.rows import Rows
 
 SnapshotT = TypeVar("SnapshotT")
 
@@ -138,8 +139,8 @@ class Storage(Protocol[SnapshotT]):
         Comparing runs from both snapshots shows which parts of a result are generated ids.
         """
 
-    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
-        """Return the committed rows as (table, text), without blocking clients. Omit any that cannot be read now."""
+    def committed_rows(self, directory: Path) -> Rows:
+        """Return the committed rows, without blocking clients. Omit any that cannot be read now."""
 
     def keep_imported(self, directory: Path) -> None:
         """Use the data that the check file stored during its import as the initial state of every check."""

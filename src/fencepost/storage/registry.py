@@ -81,11 +81,25 @@ POSTGRES = StorageType(
 
 STORAGE_TYPES = (REDIS, POSTGRES, FILES)
 """If the imports of a check file match several of these, the first one is used."""
+BOTH_SERVERS = [POSTGRES, REDIS]
+"""What a whole worker may use together. Its reproducer takes their URLs in this order."""
 
 
-def storage_named(name: str, location: str) -> StorageType:
-    """Return the type that ``STORAGE = name`` chooses. ``location`` is the ``FILE:LINE`` for the error message."""
-    for storage_type in STORAGE_TYPES:
-        if name.lower().startswith(storage_type.prefixes):
-            return storage_type
-    raise ConfigError(f"{location}: STORAGE must be 'files', 'postgresql' or 'redis', not {name!r}")
+def storages_named(value: object, location: str, *, allows_both: bool) -> list[StorageType]:
+    """Return the types that ``STORAGE = value`` chooses, or none if the file uses that name for something else.
+
+    ``location`` is the ``FILE:LINE`` for the error message.
+    """
+    if isinstance(value, str):
+        if storage_type := _type_named(value):
+            return [storage_type]
+        raise ConfigError(f"{location}: STORAGE must be 'files', 'postgresql' or 'redis', not {value!r}")
+    if not isinstance(value, tuple | list) or {_type_named(str(name)) for name in value} != set(BOTH_SERVERS):
+        return []
+    if not allows_both:
+        raise ConfigError(f"{location}: only a whole worker can use two servers; set STORAGE to one of them")
+    return BOTH_SERVERS
+
+
+def _type_named(name: str) -> StorageType | None:
+    return next((each for each in STORAGE_TYPES if name.lower().startswith(each.prefixes)), None)

@@ -118,8 +118,8 @@ def test_a_stale_failure_is_an_error_only_where_it_does_harm(tmp_path, old, new,
 
 
 @pytest.mark.slow
-def test_a_stale_success_is_a_warning_if_the_queue_keeps_results(tmp_path):
-    assert check_source(tmp_path, FENCED_BY_STATUS, STALE_SUCCESS).status is Status.WARNING
+def test_a_stale_success_leaves_the_result_of_a_success(tmp_path):
+    assert_passed(check_source(tmp_path, FENCED_BY_STATUS, STALE_SUCCESS))
     broker = replace_once(FENCED_BY_STATUS, "UPDATE jobs SET state = 'done', owner = NULL", "DELETE FROM jobs")
     assert_passed(check_source(tmp_path, broker, STALE_SUCCESS))
 

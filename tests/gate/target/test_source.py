@@ -2,6 +2,7 @@
 
 import pytest
 
+from fencepost.base.errors import ConfigError
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES, POSTGRES, REDIS
 from tests.check_files import write_check_file
@@ -35,4 +36,24 @@ pytestmark = pytest.mark.unit
     ],
 )
 def test_the_imports_choose_the_storage_unless_an_option_does(text, storage, tmp_path):
-    assert Source(write_check_file(tmp_path, text)).storage is storage
+    assert Source(write_check_file(tmp_path, text)).storages == [storage]
+
+
+@pytest.mark.parametrize(
+    ("text", "storages"),
+    [
+        ("import psycopg, redis\ndef worker(): pass", [POSTGRES, REDIS]),
+        ("STORAGE = 'redis', 'postgresql'\nWORKER = 'app'", [POSTGRES, REDIS]),
+        ("import psycopg, redis\nSTORAGE = 'redis'\ndef worker(): pass", [REDIS]),
+        ("import psycopg, redis\ndef open(url): pass", [REDIS]),
+        ("STORAGE = ['shelf', 'cellar']\ndef worker(): pass", [FILES]),
+    ],
+)
+def test_a_whole_worker_may_have_both_servers(text, storages, tmp_path):
+    assert Source(write_check_file(tmp_path, text)).storages == storages
+
+
+def test_a_file_of_calls_may_not(tmp_path):
+    source = Source(write_check_file(tmp_path, "STORAGE = 'redis', 'postgresql'\ndef open(url): pass"))
+    with pytest.raises(ConfigError, match="only a whole worker can use two servers"):
+        _ = source.storages

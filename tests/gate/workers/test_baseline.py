@@ -38,13 +38,13 @@ async def worker():
 """
 
 
-def test_the_first_checks_are_those_where_a_job_has_just_been_taken(tmp_path):
+def test_the_first_checks_are_for_a_missing_fence_and_for_a_job_that_has_just_been_taken(tmp_path):
     worker = marking_worker("""con.execute("INSERT INTO jobs (status) VALUES ('a worker')")""")
     with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
         checks = [(check.technique, check.part) for check in runner.checks]
     job_taken = "the answer to UPDATE jobs SET status #1"
-    assert checks[:2] == [("stopped", job_taken), ("killed", job_taken)]
-    assert ("killed", "INSERT INTO jobs status #1") in checks[2:]
+    assert checks[:3] == [("held_up", "a failed job"), ("stopped", job_taken), ("killed", job_taken)]
+    assert ("killed", "INSERT INTO jobs status #1") in checks[3:]
 
 
 @pytest.mark.slow
@@ -106,7 +106,10 @@ def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path
         ("def worker(): sys.exit('no terminal')", "no terminal"),
         ("def worker(): input()", "exits with status 1 (last output: EOFError"),
         (MARKING_WORKER + "def put(job): 1 / 0", "cannot enqueue the jobs: make() or put() failed: ZeroDivisionError"),
-        ("def worker(): did('a'); did('a')", "mine.py: job 'a' completed 2 times in a fault-free run"),
+        (
+            "PROMISE = 'at least once'\ndef worker(): did('a'); did('a')",
+            "mine.py: job 'a' completed 2 times in a fault-free run",
+        ),
     ],
     ids=["does nothing", "exits", "reads stdin", "put raises", "runs only one job, twice"],
 )

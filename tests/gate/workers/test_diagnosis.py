@@ -60,7 +60,7 @@ def diagnostic_of(problem, fault, records, *, server=None, pending=(), guarantee
         history=History([statement(PRODUCER, "INSERT INTO jobs"), Started(FIRST, 0), *records]),
         jobs=("a", "b"),
         guarantee=guarantee,
-        server=server,
+        servers=(server,) if server else (),
         pending_words=frozenset(pending),
     )
     return diagnose(evidence)
@@ -155,7 +155,7 @@ def test_a_lost_response_in_redis():
 
 def test_a_leftover_in_redis_is_a_key():
     done = job_run(FIRST, "a")
-    problem = Leftover(StoredWord("data", "processing"))
+    problem = Leftover(StoredWord("data", "processing", is_key=True))
     diagnostic = diagnostic_of(problem, fault_at(done[1], WorkerEvent.KILLED), [*done, *KILL], server=ServerKind.REDIS)
     assert diagnostic.kind is Kind.LEFTOVER_DATA
     assert diagnostic.difference.actual == "key processing"

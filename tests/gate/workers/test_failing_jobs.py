@@ -111,7 +111,7 @@ def test_a_correct_worker_passes(tmp_path, check):
             "token + 1, alive_at = :now",
             "token + 1, alive_at = alive_at + 60",
             BACKLOG,
-            Status.WARNING,
+            Status.FAILED,
             Kind.JOB_DUPLICATED,
             id="the lease counts from the enqueue",
         ),
@@ -162,7 +162,7 @@ def test_no_attempt_is_expected_beyond_those_that_were_seen(times, fate):
         gives_up=False,
         backoffs_s=(0,),
         first_delay_s=0,
-        dead_words=None,
+        given_up={},
         failpoints=(),
         starts=(),
         evidence=None,
@@ -181,3 +181,38 @@ def test_the_reproducer_of_a_stale_write_fails_if_the_job_runs_again(tmp_path):
     fixed = run(tmp_path, sys.executable, "reproduce.py", TMPDIR=str(tmp_path))
     assert fixed.returncode == 2
     assert "completions: {'a': 1, 'b': 1}" in fixed.stdout
+
+
+WAITS_IN_REDIS = """
+import os, time, redis
+from fencepost import did
+
+LEASE_S = 61
+CLAIM = '''local job = redis.call('ZRANGEBYSCORE', 'jobs', 0, ARGV[1], 'LIMIT', 0, 1)[1]
+if job then redis.call('ZADD', 'jobs', ARGV[1] + 30, job) end
+return job'''
+
+def connect():
+    return redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, socket_timeout=5)
+
+def put(job):
+    connect().zadd("jobs", {job: 0})
+
+def worker():
+    client = connect()
+    while True:
+        if job := client.eval(CLAIM, 0, time.time()):
+            try:
+                did(job)
+            except ConnectionError:
+                if client.hincrby("failures", job) < 5:
+                    continue
+                client.zrem("jobs", job)
+                client.rpush("dead", job)
+            client.zrem("jobs", job)
+        client.blpop("wake", 1)
+"""
+
+
+def test_a_leap_over_a_backoff_expires_no_socket_timeout(tmp_path):
+    assert result_of(tmp_path, WAITS_IN_REDIS, KILL).message.startswith("job 'a' is lost if it raises 5 times")

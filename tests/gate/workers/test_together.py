@@ -58,3 +58,18 @@ def worker():
 def test_the_status_of_workers_that_miss_the_barrier(worker, part, status, tmp_path):
     with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
         assert runner.run(Check("together", part)).status is status
+
+
+@pytest.mark.parametrize(
+    ("promise", "status"),
+    [
+        ({}, Status.FAILED),
+        ({"killed": "at least once"}, Status.FAILED),
+        ({"together": "at least once"}, Status.WARNING),
+        ("at least once", Status.WARNING),
+    ],
+    ids=repr,
+)
+def test_a_duplicate_without_a_fault_is_an_error_unless_it_is_permitted(promise, status, tmp_path):
+    with runner_for(tmp_path, f"{SQLITE_QUEUE}{PEEKING_WORKER}PROMISE = {promise!r}") as runner:
+        assert runner.run(Check("together", "1")).status is status

@@ -12,6 +12,7 @@ from fencepost.storage.busy import is_busy
 from fencepost.storage.files.storage import FileStorage
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.resources import Resources
+from fencepost.storage.rows import StoredRow
 from fencepost.storage.sqlite.files import IntegrityChecker
 
 pytestmark = pytest.mark.unit
@@ -132,7 +133,7 @@ def test_committed_rows_are_read_while_a_writer_holds_the_lock(storage, connecti
     connection.execute("INSERT INTO jobs VALUES ('committed')")
     connection.execute("BEGIN EXCLUSIVE")
     connection.execute("INSERT INTO jobs VALUES ('pending')")
-    assert storage.committed_rows(tmp_path) == {("jobs", "('committed');")}
+    assert storage.committed_rows(tmp_path) == {StoredRow("jobs", (("name", "committed"),)): 1}
 
 
 @pytest.mark.parametrize("writes", [False, True])

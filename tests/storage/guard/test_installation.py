@@ -61,7 +61,7 @@ def test_every_patch_and_variable_is_restored(tmp_path, monkeypatch):
         before = process_state()
         with installed(Policy()):
             guard.use(ServerURL.parse(f"postgresql://me@127.0.0.1:{port}/jobs"), owns_server=True)
-            environment.hide_other_servers(ServerKind.POSTGRES, tmp_path / "scratch.db", guard.policy)
+            environment.hide_other_servers([ServerKind.POSTGRES], tmp_path / "scratch.db", guard.policy)
             assert "PGHOSTADDR" not in os.environ
             assert ".fencepost.invalid" in os.environ["REDIS_URL"]
         assert process_state() == before
@@ -85,7 +85,7 @@ def test_a_url_in_the_environment_is_disabled_unless_it_is_allowed_or_in_memory(
     monkeypatch.setenv("DATABASE_URL", before)
     with environment.restored():
         for _ in range(2):  # as before and after the import
-            environment.hide_other_servers(None, Path("scratch.db"), Policy.of("127.0.0.1:2"))
+            environment.hide_other_servers([], Path("scratch.db"), Policy.of("127.0.0.1:2"))
             assert os.environ["DATABASE_URL"] == after
 
 
@@ -112,9 +112,9 @@ def test_a_later_installation_does_not_inherit_the_storage():
     with listener() as (port, _):
         with installed(Policy()):
             guard.use(ServerURL.parse(f"redis://127.0.0.1:{port}"), owns_server=True)
-            guard.import_storage = guard.storage
+            guard.begin_import()
             send_delete(port)
-        assert guard.storage is None
+        assert not guard.has_storage
         with installed(Policy()), pytest.raises(ConfigError, match="refused a connection to Redis"):
             send_delete(port)
 

@@ -1,12 +1,16 @@
 """The time that the code under test reads from the temporary Redis server."""
 
+import contextlib
 import os
 import threading
 import time
 
 import pytest
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Inbox, Topic
 from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.time.clock import START
 from tests.storage.redis.test_own_server import start_storage
 
@@ -94,3 +98,62 @@ def test_the_server_follows_a_clock_that_is_set_back_on_purpose(instruments, res
     client.time()
     instruments.clock.advance(-0.1)
     assert microseconds(client.time()) // 1000 == -100
+
+
+@pytest.mark.parametrize("has_item", [False, True])
+def test_the_timeout_of_a_blocking_command_passes_if_it_expires(has_item, instruments, resources, directory):
+    resources.enter_context(instruments.clock.installed())
+    _, client = start_storage(instruments, resources, directory)
+    client.set("lock", 1, ex=3)
+    if has_item:
+        client.rpush("free", 1)
+    with instruments.clock.skipping_sleeps(longest_s=0):
+        client.blpop("free", 4)
+    assert (time.time() - START, client.exists("lock")) == ((0, 1) if has_item else (4, 0))
+
+
+def test_the_next_command_sees_a_wait_of_one_second(instruments, resources, directory):
+    _, client = start_storage(instruments, resources, directory)
+    for _ in range(200):
+        client.set("lease", 1, px=900)
+        instruments.clock.advance(1)
+        assert not client.exists("lease")
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        [[b"XPENDING", b"jobs", b"all"]],
+        [[b"xautoclaim", b"jobs", b"all", b"me", b"1000", b"0"]],
+        [[b"TIME"]],
+        [[b"SCRIPT", b"LOAD", b"return redis.call('XCLAIM', KEYS[1])"], [b"EVALSHA", b"0f", b"0"]],
+    ],
+    ids=lambda commands: commands[0][0].decode(),
+)
+def test_a_clock_that_cannot_be_set_is_not_read_after_a_wait(commands, instruments, server):
+    sync = ClockSync(server.url, instruments.clock, server_clock=None)
+    with instruments.clock.frozen():
+        sync.prepare(commands)
+        instruments.clock.advance(31)
+        sync.prepare([[b"XADD", b"time", b"*", b"xclaim", b"1"]])
+        with pytest.raises(ConfigError, match="the clock of the Redis server cannot be set"):
+            sync.prepare(commands[-1:])
+
+
+def test_a_wait_for_the_log_ends(instruments, resources, directory):
+    _, client = start_storage(instruments, resources, directory)
+    client.set("a", 1)
+    assert client.waitaof(1, 0, 10_000) == [1, 0]
+
+
+def test_a_command_that_the_checks_do_not_model_is_named(instruments, resources, directory, monkeypatch):
+    _, client = start_storage(instruments, resources, directory)
+    with contextlib.closing(Inbox()) as inbox:
+        for name, value in inbox.environment.items():
+            monkeypatch.setenv(name, value)
+        client.function_list()
+        client.hexpire("a", 1, "field")
+        functions, fields = inbox.receive()
+    assert (functions.topic, fields.topic) == (Topic.UNCHECKED, Topic.UNCHECKED)
+    assert "load them in open()" in functions.text
+    assert "HLEN" in fields.text

@@ -118,9 +118,9 @@ def _permit(directories: Sequence[Path]) -> Permit:
         paths=[*paths, os.path.realpath(os.environ[notices.VARIABLE])],
         allows_address=_is_own_or_allowed,
         socket_paths=[*paths, *(each.host for each in allowed if each.is_unix)],
-        uses_ip=bool(guard.storage or allowed),
+        uses_ip=guard.has_storage or bool(allowed),
         may_fork=True,
-        may_have_server=guard.storage is not None,
+        may_have_server=guard.has_storage,
     )
 
 

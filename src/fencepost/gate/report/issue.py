@@ -77,4 +77,4 @@ def _uses_server(check_file: Path) -> bool:
     from fencepost.gate.target.source import Source  # noqa: PLC0415
     from fencepost.storage.registry import FILES  # noqa: PLC0415
 
-    return Source(check_file).storage is not FILES
+    return Source(check_file).storages != [FILES]

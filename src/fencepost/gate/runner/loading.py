@@ -19,16 +19,11 @@ from fencepost.gate.target.environment import Environment, prepared_environment
 from fencepost.gate.target.loader import import_check_file, load_target
 from fencepost.gate.target.options import WORKER_OPTIONS, warn_of_ignored_options
 from fencepost.gate.target.setup import declared_setup
-from fencepost.gate.target.source import Source
+from fencepost.gate.target.source import CALL_NAMES, WORKER_NAMES, Source
 from fencepost.gate.target.target import Target
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.scratch import own_directories, scratch_directory
-
-CALL_NAMES = {"open", "MODEL"}
-"""A file that defines one of these has functions for Fencepost to call."""
-WORKER_NAMES = {"WORKER", "worker"}
-"""Otherwise, a file that defines one of these starts a whole worker."""
 
 
 def read_source(path: Path, exercise: str | None = None) -> Source:
@@ -47,7 +42,7 @@ def load(source: Source, environment: Environment, exercise: str | None = None) 
     exercise = exercise or exercise_solved_by(source)
     if exercise:
         return load_exercise(exercise, source.path, environment)
-    if not source.names & CALL_NAMES:
+    if source.is_worker:
         return _load_worker(source, environment)
     target = with_completed_setup(load_target(source, environment), environment.import_directory)
     environment.storage.keep_imported(environment.import_directory)
@@ -60,7 +55,8 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
     if not IS_LINUX:  # skipping a worker's waits needs the system call in which each of its threads sleeps
         raise ConfigError(f"{source.path.name}: a whole worker can be checked only on Linux; use a container")
     home = environment.import_directory
-    environment.resources.callback(environment.storage.remove, home)
+    for storage in environment.storages:
+        environment.resources.callback(storage.remove, home)
     if guard.policy.is_sandboxed:
         _import_in_sandbox(source, environment)
     with contextlib.chdir(home):  # a worker may keep its files in its working directory
@@ -70,7 +66,7 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
             f"{setup.line}: @fencepost.setup cannot be used for a whole worker; create the tables in make() instead"
         )
     warn_of_ignored_options(source, WORKER_OPTIONS)
-    return WorkerTarget(module, home, environment.storage, environment.resources)
+    return WorkerTarget(module, home, environment.storages, environment.resources)
 
 
 def _import_in_sandbox(source: Source, environment: Environment) -> None:

@@ -6,7 +6,7 @@ import os
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.program.skipped_time import SERVER_CLOCK_VARIABLE
 from fencepost.storage.interception.instruments import Instruments
-from fencepost.storage.registry import storage_named
+from fencepost.storage.registry import storages_named
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
 
@@ -18,7 +18,8 @@ def temporary_server(kind: str) -> str:
     """
     resources = Resources()
     atexit.register(_close, resources, owner=os.getpid())
-    storage = storage_named(kind, "temporary_server()").create(Instruments(), resources, "")
+    (storage_type,) = storages_named(kind, "temporary_server()", allows_both=False)
+    storage = storage_type.create(Instruments(), resources, "")
     directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
     directory.mkdir()
     storage.create_empty(directory)

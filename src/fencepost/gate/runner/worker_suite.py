@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from fencepost.base.errors import ConfigError, Unsupported
-from fencepost.base.notices import post_internal_error
+from fencepost.base.notices import Topic, post, post_internal_error
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.report import endings
@@ -21,13 +21,14 @@ from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
 from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, TimeLimits
 from fencepost.gate.stats import Stat, Stats
-from fencepost.gate.workers import checks, messages
+from fencepost.gate.workers import checks, messages, samples
 from fencepost.gate.workers.backlog import check_backlog
 from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
+from fencepost.gate.workers.results import Sample, learn_results
 from fencepost.gate.workers.retries import MAX_ATTEMPTS, Retries, observe_retries
 from fencepost.gate.workers.run import FEW_JOBS
 from fencepost.gate.workers.script import Reproducer, write_reproducer
@@ -101,7 +102,11 @@ class WorkerSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
-        self._retries: Retries | Result | None = None  # learning them takes seconds, so that waits for the first need
+        if self._baseline.unread_files:
+            post(Topic.UNCHECKED, messages.unread_files(target.path, self._baseline.unread_files))
+        # Learning these takes seconds, so that waits for the first need.
+        self._retries: Retries | Result | None = None
+        self._knows_results = False
         self._confirmations_by_bug: dict[tuple[Kind, Trigger], Confirmation] = {}
 
     def describe(self) -> Ready:
@@ -109,10 +114,11 @@ class WorkerSuite(Suite):
         ranks = {}
         for technique, names in parts.items():
             for turn, part in enumerate(names):
-                # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
+                # A missing fence is the likeliest bug. Then the techniques take turns, beginning with ``STOPPED``,
+                # since every worker gets stopped in production.
                 check = Check(technique, part)
                 takes_long = technique == WorkerEvent.SLOW or checks.has_failing_job(check)
-                ranks[check] = (takes_long, turn, technique != WorkerEvent.STOPPED)
+                ranks[check] = (check != checks.STALE_FAILURE, takes_long, turn, technique != WorkerEvent.STOPPED)
         return Ready(
             checks=sorted(ranks, key=ranks.__getitem__),
             extra_checks=[Check(event.value, part) for event in WorkerEvent for part in self._baseline.all_parts()],
@@ -140,6 +146,11 @@ class WorkerSuite(Suite):
         duplicate = self._baseline.duplicate
         if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
             return self._run_trials(check, [lambda _scratch: duplicate], Stats())
+        if checks.needs_results(check):
+            if not self._knows_results and (error := self._learn_results(check)):
+                return error
+            self._knows_results = True
+            self._name_missing_results(check)
         if checks.has_failing_job(check):
             return self._check_failing_job(check)
         if check.technique == TOGETHER:
@@ -162,10 +173,39 @@ class WorkerSuite(Suite):
         evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
         return _outcome(evidence, Stats({SLOW_JOB_SECONDS: math.ceil(held_s)}))
 
-    def _check_failing_job(self, check: Check) -> Result | _Failure:
+    def _learn_retries(self, check: Check) -> Retries | Result:
         if self._retries is None:
             self._retries = self._supervise(partial(observe_retries, self._target, self._baseline), check)
-        retries = self._retries
+        return self._retries
+
+    def _learn_results(self, check: Check) -> Result | None:
+        """Add the ``Results`` to the baseline. Return the error of a run, if there is one."""
+        target, baseline = self._target, self._baseline
+        retries = self._learn_retries(check)
+        if isinstance(retries, Result):  # the checks with a failing job report why
+            return None
+        found: list[Sample | None] = []
+        for sample in (samples.sample_failures, samples.sample_takeover, samples.sample_retry):
+            outcome = self._supervise(partial(sample, target, baseline, retries), check)
+            if isinstance(outcome, Result) and outcome.failed:
+                return outcome
+            found.append(None if isinstance(outcome, Result) else outcome)
+        two_failures, takeover, retry = found
+        if two_failures:
+            results = learn_results(baseline.sample, two_failures, retries.given_up, takeover, retry)
+            self._baseline = replace(baseline, traits=replace(baseline.traits, results=results))
+        return None
+
+    def _name_missing_results(self, check: Check) -> None:
+        results = self._baseline.traits.results
+        if check.technique == WorkerEvent.HELD_UP and not results.success:
+            post(Topic.UNCHECKED, messages.no_result(self._target.path))
+        gives_up = isinstance(self._retries, Retries) and self._retries.gives_up
+        if check.part == checks.FAILED_JOB and gives_up and not results.failure_fields:
+            post(Topic.UNCHECKED, messages.no_dead_letter(self._target.path))
+
+    def _check_failing_job(self, check: Check) -> Result | _Failure:
+        retries = self._learn_retries(check)
         if isinstance(retries, Result):
             return retries
         if check.part == checks.EVERY_ATTEMPT:

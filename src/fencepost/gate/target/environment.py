@@ -2,7 +2,7 @@
 
 import contextlib
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -28,15 +28,20 @@ class Environment:
 
     instruments: Instruments
     resources: Resources
-    storage: Storage[Any]
+    storages: Sequence[Storage[Any]]
+    """Only a whole worker can have more than one."""
     import_directory: Path
     """The directory of the storage during the import. Each check later gets its own directory."""
+
+    @property
+    def storage(self) -> Storage[Any]:
+        return self.storages[0]
 
     def hide_other_servers(self) -> None:
         """Point ``DATABASE_URL`` and the like at our storage, and away from the user's own servers."""
         file_address = FileStorage(self.instruments, self.resources).address(self.import_directory)
         variables.add_secrets()
-        variables.hide_other_servers(self.storage.kind, Path(file_address), guard.policy)
+        variables.hide_other_servers([storage.kind for storage in self.storages], Path(file_address), guard.policy)
 
 
 @contextlib.contextmanager
@@ -59,10 +64,12 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
         patches.enter_context(DjangoClientInterceptor().installed())
         with Resources() as resources:
             variables.add_secrets()
-            storage = source.storage.create(instruments, resources, database)
-            for interceptor in storage.interceptors():
-                patches.enter_context(interceptor.installed())
-            environment = Environment(instruments, resources, storage, _create_import_storage(storage, resources))
+            storages = []
+            for storage_type in source.storages:
+                storages.append(storage_type.create(instruments, resources, database))
+                for interceptor in storages[-1].interceptors():
+                    patches.enter_context(interceptor.installed())
+            environment = Environment(instruments, resources, storages, _create_import_storage(storages, resources))
             environment.hide_other_servers()
             yield environment
     finally:
@@ -70,11 +77,12 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
             patches.close()
 
 
-def _create_import_storage(storage: Storage[Any], resources: Resources) -> Path:
+def _create_import_storage(storages: Sequence[Storage[Any]], resources: Resources) -> Path:
     """Create an empty storage and return its directory. Applications often connect to it at import time."""
     directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
     directory.mkdir()
-    if storage.kind:
-        storage.restore(directory, None)
-        guard.import_storage = guard.storage
+    for storage in storages:
+        if storage.kind:
+            storage.restore(directory, None)
+    guard.begin_import()
     return directory

@@ -18,7 +18,7 @@ from fencepost.base.notices import Topic, post
 from fencepost.gate.target.source import Source
 from fencepost.gate.target.syntax import location_of
 from fencepost.program.effects import effect_function
-from fencepost.storage.registry import storage_named
+from fencepost.storage.registry import storages_named
 
 COMMON_OPTIONS = ("EFFECTS", "STORAGE")
 OPTIONS_WITH_A_MODEL = (*COMMON_OPTIONS, "ALONE", "FORKS", "MODEL", "POWER_CUT", "SHARED", "THREADS", "VERSIONS")
@@ -105,11 +105,9 @@ class OptionReader:
 
     def check_storage(self, source: Source) -> None:
         """Reject a ``STORAGE`` whose value differs from the one that was read from the source before the import."""
-        value = getattr(self.module, "STORAGE", None)
-        if not isinstance(value, str):  # it is unset, or the file uses the name for something else
-            return
         location = location_of(self.module, "STORAGE")
-        if storage_named(value, location) is not source.storage:
+        named = storages_named(getattr(self.module, "STORAGE", None), location, allows_both=source.is_worker)
+        if named and named != source.storages:
             raise ConfigError(f"{location}: STORAGE must be a string literal, because it is read before the import")
 
     def reject(self, name: str, expected: str) -> NoReturn:

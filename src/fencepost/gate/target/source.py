@@ -1,6 +1,7 @@
 """Reads what must be known about a check file before it is imported, such as its storage, and imports it."""
 
 import ast
+import contextlib
 import importlib.util
 import os
 import re
@@ -15,12 +16,17 @@ from types import CodeType, ModuleType
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.syntax import is_type_checking, module_level, names_read
 from fencepost.storage.guard.callers import raising_line_if_known
-from fencepost.storage.registry import FILES, STORAGE_TYPES, StorageType, storage_named
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.registry import BOTH_SERVERS, FILES, POSTGRES, REDIS, STORAGE_TYPES, StorageType, storages_named
 
 MAX_SOURCE_MIB = 16  # no check file is this large, and compiling a data file by mistake could take minutes
 PROJECT_FILES = ("pyproject.toml", "setup.py", "setup.cfg")
 WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
 """A word in a snake_case, CamelCase or UPPER_CASE name."""
+CALL_NAMES = {"open", "MODEL"}
+"""A file that defines one of these has functions for Fencepost to call."""
+WORKER_NAMES = {"WORKER", "worker"}
+"""Otherwise, a file that defines one of these starts a whole worker."""
 
 Import = ast.Import | ast.ImportFrom
 
@@ -51,24 +57,34 @@ class Source:
         self.names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
         """The names that the file binds at module level."""
 
+    @property
+    def is_worker(self) -> bool:
+        """Whether the file starts a whole worker, as opposed to having functions for Fencepost to call."""
+        return bool(self.names & WORKER_NAMES) and not self.names & CALL_NAMES
+
     @cached_property
-    def storage(self) -> StorageType:
-        """The storage that the file needs. ``STORAGE`` decides, or else the file's imports."""
+    def storages(self) -> list[StorageType]:
+        """The storage that the file needs, or both servers for a whole worker. ``STORAGE`` decides, or the imports."""
         for statement in reversed(list(module_level(self.tree))):
             if "STORAGE" in _assigned_names(statement):
-                value = getattr(statement, "value", None)
-                if isinstance(value, ast.Constant) and isinstance(value.value, str):
-                    return storage_named(value.value, f"{self.path.name}:{statement.lineno}")
+                with contextlib.suppress(ValueError, TypeError):  # it is no literal
+                    value = ast.literal_eval(getattr(statement, "value", ""))
+                    location = f"{self.path.name}:{statement.lineno}"
+                    if named := storages_named(value, location, allows_both=self.is_worker):
+                        return named
 
         unconditional = _storages_matching(statement for statement in self.tree.body if isinstance(statement, Import))
+        # With --allow-host, the second driver may be meant for a server of the user's.
+        if self.is_worker and unconditional[:2] == [REDIS, POSTGRES] and not guard.policy.allowed:
+            return BOTH_SERVERS
         if unconditional:
-            return unconditional[0]
+            return unconditional[:1]
         # The remaining imports are in a ``try``, a function or the like. If they include SQLite, a server's driver
         # among them is only an optional backend, so use files.
         anywhere = _storages_matching(_runtime_imports(self.tree))
         if anywhere and FILES not in anywhere:
-            return anywhere[0]
-        return FILES
+            return anywhere[:1]
+        return [FILES]
 
     @cached_property
     def unread_constants(self) -> dict[str, int]:

@@ -14,10 +14,13 @@ from fencepost.deployment.statement_labels import is_subscription
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
-from fencepost.gate.workers.pending import Rows, StoredWord, rows_about, tables_of_jobs, words_in
+from fencepost.gate.workers.facts import Fact, facts_in
+from fencepost.gate.workers.pending import StoredWord, words_in
+from fencepost.gate.workers.results import Sample
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
+from fencepost.storage.rows import Rows
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
 LONG_JOBS_BUDGET_S = 15  # and in real time
@@ -28,7 +31,7 @@ MAX_OCCURRENCES_WHEN_IDLE = 4
 MAX_FETCHES = 5
 
 UNSEEN_STORAGE = "its storage"
-"""The part that stands for all statements of a worker whose driver is not intercepted. Its checks are skipped."""
+"""The part that stands for the writes that are not intercepted, such as those to files. Its checks are skipped."""
 EVENTS_OF_UNSEEN_STORAGE = frozenset({WorkerEvent.KILLED, WorkerEvent.STOPPED})
 
 
@@ -68,6 +71,9 @@ class WorkerBaseline:
     """The job that the worker starts first."""
     code: frozenset[Code]
     """The code that runs when nothing goes wrong."""
+    sample: Sample
+    unread_files: frozenset[str]
+    """See ``WorkerTarget.unread``."""
     duplicate: WorkerEvidence | None = None
     """The evidence for a job that has completed more than once."""
 
@@ -83,8 +89,9 @@ class WorkerBaseline:
 
     @property
     def sees_storage(self) -> bool:
-        """Whether any statement was intercepted."""
-        return any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
+        """Whether statements were intercepted, and the worker keeps no other files."""
+        has_statements = any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
+        return has_statements and not self.unread_files
 
     def parts(self, event: WorkerEvent) -> list[str]:
         """Return the parts that the technique of this event checks by default."""
@@ -135,17 +142,16 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.failpoints_with_fetches(), key=recorder.is_startup)
-    first_job = next(iter(deployment.starts))
-    last_job = next(reversed(deployment.completions))
-    job_tables = tables_of_jobs(first_job, recorder.rows_of_put)
-    traits = WorkerTraits(
-        import_sets_up,
-        usual_s,
-        pending_words=frozenset(recorder.words_of_jobs() - words_in(final_rows)),
-        job_tables=job_tables,
-        keeps_results=bool(rows_about(last_job, final_rows - recorder.rows_at_last_effect, job_tables)),
+    pending_words = frozenset(recorder.words_of_jobs() - words_in(final_rows))
+    return WorkerBaseline(
+        failpoints=tuple(failpoints),
+        traits=WorkerTraits(import_sets_up, usual_s, pending_words),
+        first_job=next(iter(deployment.starts)),
+        code=frozenset(recorder.code),
+        sample=Sample(facts_in(final_rows), recorder.facts_seen()),
+        unread_files=target.unread(recorder.files),
+        duplicate=duplicate,
     )
-    return WorkerBaseline(tuple(failpoints), traits, first_job, frozenset(recorder.code), duplicate)
 
 
 def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
@@ -168,7 +174,7 @@ def _wait_for_rest_of_job(run: WorkerRun, recorder: "_Recorder") -> float:
 
         def has_changed() -> bool:  # in more than a number, which may be the time of a heartbeat
             now = run.target.rows()
-            return len(now) != len(rows) or words_in(now) != words_in(rows)
+            return now.total() != rows.total() or words_in(now) != words_in(rows)
 
         is_acknowledged = run.wait_for_long(has_changed, LONG_JOBS_S, ACKNOWLEDGMENT_BUDGET_S, recorder.record)
     else:
@@ -195,13 +201,14 @@ class _Recorder:
     def __init__(self, run: WorkerRun) -> None:
         self.failpoints: list[BaselineFailpoint] = []
         self.code: Counter[Code] = Counter()
-        self.rows_at_last_effect: Rows = frozenset()
+        self.rows_at_last_effect = Rows()
+        self.files = run.target.files()
         self._startup: dict[str, Code] = {}  # the failpoints before the first job
         self._startup_code: set[Code] = set()  # the code that has not run since
         self._early_reads: dict[Code, str] = {}  # the first failpoint of each read before the first job
         self._run = run
-        self.rows_of_put = run.target.rows()
-        self._states = [_StorageState(first_seen_at=0, rows=self.rows_of_put)]
+        self._rows_of_put = run.target.rows()
+        self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
         self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
         self._completion_times: list[float] = []
 
@@ -214,12 +221,13 @@ class _Recorder:
         limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
         if reached.occurrence > limit:
             return
+        self.files |= self._run.target.files()
         rows = self._run.target.rows()
         if rows != self._states[-1].rows:
             self._states.append(_StorageState(self._run.clock.warp.monotonic(), rows))
 
         kind = reached.report.kind
-        precedes_jobs = self.rows_of_put <= rows
+        precedes_jobs = self._rows_of_put <= rows
         has_job = kind is not WorkerFailpointKind.STATEMENT or not precedes_jobs
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
@@ -256,10 +264,13 @@ class _Recorder:
 
     def words_of_jobs(self) -> set[StoredWord]:
         """Return all words that were stored about jobs, except those that came and went during the worker's startup."""
-        words = words_in(self.rows_of_put)
+        words = words_in(self._rows_of_put)
         for state in self._states[self._first_state_with_job :]:
             words |= words_in(state.rows)
         return words
+
+    def facts_seen(self) -> frozenset[Fact]:
+        return frozenset(fact for state in self._states for fact in facts_in(state.rows))
 
     def _note_code(self, reached: ReachedFailpoint) -> None:
         code = Code.of(reached.report)
@@ -291,7 +302,7 @@ class _Recorder:
         has_slow_job = any(WorkerEvent.SLOW in failpoint.events for failpoint in self.failpoints)
         if has_slow_job or self._run.target.config.accepts_slow_duplicates:
             events.discard(WorkerEvent.SLOW)
-        has_server = self._run.target.has_server
+        has_server = bool(self._run.target.servers)
         return frozenset(event for event in events if event.applies_to(reached.report, has_server=has_server))
 
     def _follows_write(self, report: FailpointReport) -> bool:

@@ -22,7 +22,7 @@ from fencepost.gate.workers.records import record_this_process
 from fencepost.gate.workers.time_warp import TimeWarp
 from fencepost.gate.workers.warped_waits import follow_time_warp
 from fencepost.postgres_proxy.routing import ProcessProxies
-from fencepost.program.worker_drivers import failpoints_in_redis, failpoints_in_sqlite
+from fencepost.program.worker_drivers import failpoints_in_files, failpoints_in_redis, failpoints_in_sqlite
 from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, join_deployment
 from fencepost.storage import guard
@@ -32,6 +32,7 @@ from fencepost.storage.postgres.interceptor import guard_routes_through
 from fencepost.storage.time.clock import import_time_machine
 
 DRIVERS: Mapping[str, DriverFailpoints] = {
+    "files": failpoints_in_files,
     "postgres": failpoints_in_postgres,
     "redis": failpoints_in_redis,
     "sqlite": failpoints_in_sqlite,
@@ -59,10 +60,11 @@ class BootstrapSettings:
     working_directory: str
     drivers: tuple[str, ...]
     """Keys of ``DRIVERS``."""
-    storage_url: str
-    """The only database server that the worker may connect to; empty if there is none."""
-    owns_server: bool
-    """Whether Fencepost started that server. If not, the worker may use only the database in ``storage_url``."""
+    servers: tuple[tuple[str, bool], ...]
+    """The URL of each server that the worker may connect to, and whether Fencepost has started that server.
+
+    If not, the worker may use only the database in the URL.
+    """
 
 
 def write_sitecustomize(directory: Path, settings: BootstrapSettings, *, standby: bool) -> None:
@@ -78,7 +80,7 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
     enqueued. With ``standby``, the process therefore stops after the import, until the deployment sends SIGCONT.
     """
     with abort_worker_on_error():
-        guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
+        guard.install_in_worker(settings.servers)
         import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
         instruments = Instruments()
         hold_until_exit(_sqlite_follows_clock(instruments))
@@ -102,7 +104,7 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
 def guard_reproducer(settings: BootstrapSettings) -> None:
     """Keep a process of a reproducer away from the user's servers, and let it import the user's modules."""
     with abort_worker_on_error():
-        guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
+        guard.install_in_worker(settings.servers)
     sys.path.extend(settings.import_path)
 
 

@@ -23,6 +23,7 @@ FIRST_ATTEMPT = "the first attempt"
 EVERY_ATTEMPT = "every attempt"
 FAILED_JOB = "a failed job"
 """This part stands for several failpoints, which are known only once a job has failed."""
+STALE_FAILURE = Check(WorkerEvent.HELD_UP.value, FAILED_JOB)
 
 
 def parts_by_technique(baseline: WorkerBaseline) -> dict[str, list[str]]:
@@ -35,6 +36,11 @@ def parts_by_technique(baseline: WorkerBaseline) -> dict[str, list[str]]:
 
 def has_failing_job(check: Check) -> bool:
     return check.technique == RAISED or check.part == FAILED_JOB
+
+
+def needs_results(check: Check) -> bool:
+    """Return whether the check must recognize a success or a dead letter in the storage."""
+    return check.technique == WorkerEvent.HELD_UP or check.part == FAILED_JOB
 
 
 def trials_at_failpoint(
@@ -60,17 +66,17 @@ def trials_with_failing_job(
 
     event = WorkerEvent(check.technique)
     inject = partial(check_event, target, baseline, event=event)
+    plan = partial(retries.failing, keeps_dead_letters=bool(baseline.traits.results.failure_fields))
     trials: list[WorkerTrial] = []
+    # A missing fence is the likeliest bug. These attempts fail once they resume.
+    for start in retries.distinct_starts if event is WorkerEvent.HELD_UP else ():
+        trial = partial(inject, part=start.name, failing=plan(start.failures + 1, start.earlier_backoffs_s))
+        trials += [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
     for failpoint in retries.failpoints:
         # A kill after a read leaves the same storage as an earlier kill.
         if failpoint.follows_write or event is WorkerEvent.HELD_UP:
-            failing = retries.failing(failpoint.failures, failpoint.earlier_backoffs_s)
+            failing = plan(failpoint.failures, failpoint.earlier_backoffs_s)
             trials.append(partial(inject, part=failpoint.name, failing=failing))
-    if event is WorkerEvent.KILLED:
-        return trials
-    for start in retries.distinct_starts:  # the attempt fails once it resumes
-        trial = partial(inject, part=start.name, failing=retries.failing(start.failures + 1, start.earlier_backoffs_s))
-        trials += [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
-    if retries.first_delay_s > 2 * BRIEF_S:
+    if event is WorkerEvent.HELD_UP and retries.first_delay_s > 2 * BRIEF_S:
         trials += [partial(check_stale_fetch, target, baseline, retries, fetch=fetch) for fetch in baseline.fetches]
     return trials

@@ -110,6 +110,7 @@ def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
             raise _invalid(module, "PROMISE", f"unknown technique {technique!r} in PROMISE (available: {available})")
 
     guarantees = dict.fromkeys(techniques, Guarantee.AT_LEAST_ONCE)
+    guarantees[TOGETHER] = Guarantee.EXACTLY_ONCE  # no fault excuses a duplicate there
     for technique, value in given.items():
         try:
             guarantees[technique] = Guarantee(str(value))

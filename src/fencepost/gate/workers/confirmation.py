@@ -68,9 +68,9 @@ def _run(target: WorkerTarget, script: Sequence[str], directory: Path) -> "subpr
     path = directory / "reproducer.py"
     # The user gets the script without passwords, so run it that way.
     path.write_text("\n".join([GUARD.format(settings=settings), *printable_lines(script)]), encoding="utf-8")
-    target.storage.shift_clock(0)
+    target.shift_clock(0)
     target.reset_storage()
-    command = [sys.executable, str(path), *([settings.storage_url] if target.has_server else [])]
+    command = [sys.executable, str(path), *(url for url, _ in settings.servers)]
     with notices.forwarding_warnings() as inbox:
         environment = target.environment() | {"TMPDIR": str(directory)} | inbox.environment
         return subprocess.run(  # noqa: S603 - our own script

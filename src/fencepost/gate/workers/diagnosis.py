@@ -29,12 +29,14 @@ from fencepost.gate.workers.history import History
 from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.remedies import SIMULTANEOUS_S, remedy
+from fencepost.gate.workers.results import Change
 from fencepost.gate.workers.timeline import timeline_with_failures, timeline_with_fault, timeline_without_fault
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
 from fencepost.program.worker_events import STOP_GRACE_S
 from fencepost.storage.guard.addresses import ServerKind
 
 ERROR_WIDTH = 200
+VALUE_WIDTH = 40
 MAX_TRACES = 3
 TRIGGERS = {
     WorkerEvent.KILLED: Trigger.KILL,
@@ -45,7 +47,7 @@ TRIGGERS = {
     WorkerEvent.SLOW: Trigger.SLOW_JOB,
 }
 AFTER_DROPPED_RESULT = {
-    None: "this is only a warning, because both attempts have succeeded",
+    None: "both attempts have succeeded, but neither is stored as a success",
     NextAttempt.NONE: "the job stays stored as one that has failed",
     NextAttempt.LIMITED: "the job must succeed once more before its attempts run out",
     NextAttempt.PERHAPS_ENDLESS: "this is only a warning, because the queue retries, and was not seen to give up",
@@ -180,8 +182,9 @@ def _moment(report: FailpointReport, affected_job: str | None, server: ServerKin
 
 
 def _verb(report: FailpointReport) -> str:
-    """Return the first keyword of the statement at a failpoint."""
-    return report.label.removeprefix(FETCH_LABEL_PREFIX).partition(" ")[0].upper()
+    """Return the first keyword of the statement at a failpoint, or the name of a function such as ``os.rename``."""
+    word = report.label.removeprefix(FETCH_LABEL_PREFIX).partition(" ")[0]
+    return word if "." in word else word.upper()
 
 
 def _location_without_fault(problem: WorkerProblem, history: History) -> Location | None:
@@ -216,11 +219,11 @@ def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901, PLR0912 
             return Difference(f"worker 1 started job {job!r}", "as soon as it resumed", "expected", (expected,))
         case ResultDropped(job):
             return Difference(
-                f"while worker 2 held job {job!r}, worker 1", _change(problem), "expected", ("no change",)
+                f"while the next worker held job {job!r}, worker 1", _change(problem.change), "expected", ("no change",)
             )
         case ResultOverwritten(job):
-            subject = f"after worker 2 had completed job {job!r}, worker 1"
-            return Difference(subject, _change(problem), "expected", ("no change",))
+            subject = f"after the next worker had completed job {job!r}, worker 1"
+            return Difference(subject, _change(problem.change), "expected", ("no change",))
         case SlowShutdown(grace_s):
             subject = f"{grace_s} s after {evidence.history.first_signal().name}, worker 1 was"
             return Difference(subject, "still running", "expected", ("it to have exited",))
@@ -231,16 +234,21 @@ def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901, PLR0912 
             subject = f"a lease after job {job!r} was enqueued, worker 1 had"
             return Difference(subject, "neither run it nor exited", "expected", ("it to do either",))
         case Leftover(pending):
-            trace = _trace(pending, evidence.server)
+            trace = _trace(pending)
             return Difference("after all jobs completed, the storage has", trace, "expected", ("no unfinished job",))
         case _:
             assert_never(problem)
 
 
-def _change(problem: ResultOverwritten) -> str:
-    if problem.lost_words and problem.new_words:
-        return f"replaced {problem.lost_words[0]!r} with {problem.new_words[0]!r} in its row"
-    return "changed its row"
+def _change(change: Change | None) -> str:
+    if change is None:
+        return "changed its row"
+    old, new = (repr(shorten(value or "", VALUE_WIDTH)) for value in (change.old, change.new))
+    if change.old is None:
+        return f"stored {new} in {change.place}"
+    return (
+        f"deleted {old} from {change.place}" if change.new is None else f"replaced {old} with {new} in {change.place}"
+    )
 
 
 def _notes(evidence: WorkerEvidence) -> list[str]:
@@ -253,13 +261,15 @@ def _notes(evidence: WorkerEvidence) -> list[str]:
         name = evidence.history.name_of(evidence.problem.worker)
         notes.append(f"{name} printed: {shorten(evidence.problem.error, ERROR_WIDTH)}")
     if isinstance(evidence.problem, JobLost) and evidence.pending_words:
-        traces = list(dict.fromkeys(_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)))
+        traces = list(dict.fromkeys(_trace(pending) for pending in sorted(evidence.pending_words)))
         notes.append(f"the storage still has {', '.join(traces[:MAX_TRACES])}, as it does while a job is unfinished")
     if isinstance(evidence.problem, JobLost) and evidence.failing and evidence.failing.fate is Fate.DEAD_LETTER:
         notes.append("nor is it stored as a failed job, which it is after its last attempt if nothing else happens")
     if isinstance(evidence.problem, ResultDropped):
         outlook = AFTER_DROPPED_RESULT[evidence.failing.next_attempt if evidence.failing else None]
-        notes.append(f"worker 2 then completed the job within its lease, but stored no result; {outlook}")
+        notes.append(
+            f"the next worker then completed the job within its lease, but it is not stored as a success; {outlook}"
+        )
     if isinstance(evidence.problem, WorkerStalled):
         if subscription := evidence.history.lost_subscription():
             statement = shorten(subscription.subject, ERROR_WIDTH)
@@ -285,10 +295,12 @@ def _notes_on_duplicate(evidence: WorkerEvidence) -> list[str]:
         notes.append('if no job takes this long, or it may then run again, add "slow": "at least once" to PROMISE')
     elif evidence.is_warning:
         notes.append("this is only a warning, because PROMISE permits duplicates here")
+    elif evidence.fault is None:
+        notes.append('nothing has failed; if duplicates are harmless, add "together": "at least once" to PROMISE')
     return notes
 
 
-def _trace(pending: StoredWord, server: ServerKind | None) -> str:
-    if server is ServerKind.REDIS:
+def _trace(pending: StoredWord) -> str:
+    if pending.is_key:
         return f"key {pending.table}"
     return f"{pending.word!r} in table {pending.table}"

@@ -52,9 +52,14 @@ class WorkerEvidence:
     history: History
     jobs: tuple[str, ...]
     guarantee: Guarantee
-    server: ServerKind | None
+    servers: tuple[ServerKind, ...]
     pending_words: frozenset[StoredWord]
     """The traces of unfinished jobs that the storage holds at the end."""
+
+    @property
+    def server(self) -> ServerKind | None:
+        """The server that keeps the jobs. Of two, that is the database, while Redis only hands them out."""
+        return self.servers[0] if self.servers else None
 
     @property
     def job(self) -> str | None:

@@ -4,8 +4,6 @@ import sys
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fencepost.gate.workers.pending import StoredWord
-
 ALWAYS = sys.maxsize
 
 
@@ -36,7 +34,5 @@ class Failing:
     """The leap of the clock that ends the wait for a retry; 0 if a retry needs none."""
     earlier_backoffs_s: tuple[float, ...] = ()
     """The leaps on the way to the failpoint of the run."""
-    dead_words: frozenset[StoredWord] = frozenset()
-    """The words that are stored about the job once the queue has given up on it."""
     next_attempt: NextAttempt = NextAttempt.PERHAPS_ENDLESS
     """What follows the last of these failures."""

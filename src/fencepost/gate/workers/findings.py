@@ -5,6 +5,7 @@ from typing import ClassVar
 
 from fencepost.findings.kinds import Kind
 from fencepost.gate.workers.pending import StoredWord
+from fencepost.gate.workers.results import Change
 
 
 @dataclass(frozen=True)
@@ -63,10 +64,9 @@ class ResultOverwritten:
 
     kind: ClassVar = Kind.STALE_WRITE
     job: str
-    lost_words: tuple[str, ...]
-    new_words: tuple[str, ...]
+    change: Change | None
     is_harmful: bool
-    """If not, this is only a warning. The stale worker's own attempt may have succeeded too, for example."""
+    """If not, this is only a warning, as when the stale worker marks the job as running, and then succeeds too."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class ResultDropped(ResultOverwritten):
     """A worker whose lease has expired ends the job that its successor holds, whose success then changes nothing."""
 
     failpoint: str
-    """The name of the failpoint after the stale write."""
+    """The name of the failpoint after the stale write; empty if the worker was not paused again."""
 
 
 @dataclass(frozen=True)

@@ -1,11 +1,15 @@
 """The wording of the checks of whole workers, apart from their diagnostics."""
 
 import signal
+from collections.abc import Collection
 from pathlib import Path
 
+from fencepost.base.text import counted
 from fencepost.findings.kinds import Kind
 from fencepost.gate.violations.violation import Clause, Force
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
+
+MAX_FILES = 3
 
 SUMMARIES: dict[str, str] = {
     WorkerEvent.KILLED: (
@@ -44,13 +48,14 @@ ADVICE = {
         "fenced",
         Force.ADVICE,
         "A worker whose lease has expired does not change the result of its successor.",
-        "Both attempts have succeeded, but a client may already have read the first result.",
+        "The job succeeds in the end, but a client may read another state after it has read the result.",
     ),
 }
 """The clause that a warning of each kind violates."""
 
 # Why a check is skipped
 DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files or an unsupported driver"
+FILES_NOT_SEEN = "the worker keeps files whose writes are not intercepted"
 FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
 EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
 EVENT_LOOP_NOT_SUPPORTED = "a job can be kept running only in the default event loop of asyncio"
@@ -68,6 +73,43 @@ def lease_not_reached(held_s: float, lease_s: float) -> str:
     return (
         f"a job ran for {int(held_s):,} s without a duplicate, but the lease is {lease_s:,g} s;"
         " set LEASE_S to the real lease, shorten that, or raise --effort"
+    )
+
+
+def no_takeover(check_file: Path, *, can_set_clock: bool) -> str:
+    remedy = "if one should, set LEASE_S to the real lease" if can_set_clock else "run without --database"
+    return (
+        f"{check_file.name}: no other worker took over the job of a paused one within three leases,"
+        f" so no stale worker met a successor; {remedy}"
+    )
+
+
+def no_result(check_file: Path) -> str:
+    return (
+        f"{check_file.name}: no stored result tells a job that has succeeded from one that has failed,"
+        " so a stale worker cannot be seen to replace one"
+    )
+
+
+def no_dead_letter(check_file: Path) -> str:
+    return (
+        f"{check_file.name}: no lasting record of a job that is given up was found,"
+        " so a job that vanishes at its last attempt does not count as lost"
+    )
+
+
+def exits_between_attempts(check_file: Path, failures: int) -> str:
+    return (
+        f"{check_file.name}: the worker exits after {counted(failures, 'failed attempt')},"
+        " so no fault was injected into the later attempts"
+    )
+
+
+def unread_files(check_file: Path, names: Collection[str]) -> str:
+    shown = ", ".join(sorted(names)[:MAX_FILES]) + (", ..." if len(names) > MAX_FILES else "")
+    return (
+        f"{check_file.name}: the worker keeps files whose content Fencepost does not read ({shown}),"
+        " and no fault came between the writes to them"
     )
 
 

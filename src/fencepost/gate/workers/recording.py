@@ -27,6 +27,8 @@ class RecordingDeployment(Deployment):
     def __init__(self, launcher: Launcher, **options: Any) -> None:
         super().__init__(launcher, **options)
         self.history = HistoryFile(launcher.directory)
+        self.usual_observer: Callable[[ReachedFailpoint], None] | None = None
+        """Observes each wait that has no observer of its own."""
         self._running: list[psutil.Popen] = []
         self._has_signaled = False
         self._has_killed_orphans = False
@@ -72,7 +74,7 @@ class RecordingDeployment(Deployment):
         until: Callable[[], bool] | None = None,
         observer: Callable[[ReachedFailpoint], None] | None = None,
     ) -> bool:
-        in_time = super().wait(timeout_s, until, observer)
+        in_time = super().wait(timeout_s, until, observer or self.usual_observer)
         self._record_exits()
         return in_time
 

@@ -55,7 +55,7 @@ def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each p
             assert_never(evidence.problem)
 
 
-def _for_lost_job(evidence: WorkerEvidence) -> str:
+def _for_lost_job(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each trigger
     if evidence.backlog_s:
         return "let a job expire only after it has been claimed, or give it more time to live than LEASE_S"
     if evidence.fault and evidence.fault.follows_fetch:
@@ -73,6 +73,8 @@ def _for_lost_job(evidence: WorkerEvidence) -> str:
             return _graceful_shutdown(evidence)
         case WorkerEvent.LIMITED:
             return "release the job when its time limit expires, wherever the signal interrupts the worker"
+        case _ if len(evidence.servers) > 1:
+            return "no transaction spans both servers: let a sweeper push the ids of unfinished rows to Redis again"
         case _ if evidence.server is ServerKind.REDIS:
             return "keep each job in a processing list (BLMOVE) until it completes, and requeue those of dead workers"
         case _:
@@ -158,6 +160,6 @@ def _atomic_claim(evidence: WorkerEvidence) -> str:
         return "claim each job atomically, with a single command such as BLMOVE or with a Lua script"
     if evidence.server is ServerKind.POSTGRES:
         return "claim each job atomically: SELECT ... FOR UPDATE SKIP LOCKED, and mark it in the same transaction"
-    if any(step.is_statement for step in evidence.history.steps.values()):
+    if any(step.is_statement and not step.subject.startswith("os.") for step in evidence.history.steps.values()):
         return "claim each job atomically before running it, with a single UPDATE ... RETURNING or BEGIN IMMEDIATE"
     return "claim each job atomically before running it, for example by renaming its file"

@@ -11,15 +11,16 @@ from pathlib import Path
 import psutil
 
 from fencepost.base.errors import Unsupported
+from fencepost.base.notices import Topic, post
 from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Code, WorkerBaseline
 from fencepost.gate.workers.events import RAISED
 from fencepost.gate.workers.evidence import WorkerEvidence
+from fencepost.gate.workers.facts import Facts, facts_in
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate, NextAttempt
 from fencepost.gate.workers.findings import JobBlocked, JobLost
-from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, WorkerRun, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
@@ -54,8 +55,8 @@ class Retries:
     """For each attempt, the longest leap of the clock on the way to it."""
     first_delay_s: float
     """The time from the first attempt to the second, if there is one."""
-    dead_words: frozenset[StoredWord] | None
-    """As in ``Failing``; None if no row names the job in the end."""
+    given_up: Facts
+    """What is stored long after the queue has given up; nothing if it has not."""
     failpoints: tuple[HandlerFailpoint, ...]
     starts: tuple[HandlerFailpoint, ...]
     """The start of each attempt of the first worker."""
@@ -67,12 +68,14 @@ class Retries:
         last = [start for start in self.starts[1:] if self.gives_up and start.failures >= self.attempts - 2]
         return [*self.starts[:1], *last]
 
-    def failing(self, times: int, earlier_backoffs_s: tuple[float, ...] = ()) -> Failing:
+    def failing(
+        self, times: int, earlier_backoffs_s: tuple[float, ...] = (), *, keeps_dead_letters: bool = False
+    ) -> Failing:
         """Return the plan for a run in which this many attempts fail, and a second fault may cost one more."""
         attempts_left = self.attempts - times
         if attempts_left > 1:
             fate = Fate.RETRY
-        elif self.dead_words is not None:
+        elif keeps_dead_letters:
             fate = Fate.DEAD_LETTER
         else:
             fate = Fate.RETRY if attempts_left and self.gives_up else Fate.NOTHING
@@ -80,8 +83,7 @@ class Retries:
         if self.gives_up:
             next_attempt = NextAttempt.LIMITED if attempts_left else NextAttempt.NONE
         backoff_s = max(self.backoffs_s[: times + BACKOFF_LOOKAHEAD])
-        dead_words = self.dead_words or frozenset()
-        return Failing(self.job, times, fate, backoff_s, earlier_backoffs_s, dead_words, next_attempt)
+        return Failing(self.job, times, fate, backoff_s, earlier_backoffs_s, next_attempt)
 
 
 def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> Retries:
@@ -89,19 +91,22 @@ def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: P
     job = baseline.first_job
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[RAISED], baseline.traits) as run:
         run.fail(Failing(job, ALWAYS, Fate.NOTHING))
-        observer = _Observer(run, baseline)
-        gives_up = observer.run_out_of_attempts()
+        observer = RetryObserver(run, baseline)
+        gives_up = observer.run_out_of_attempts(MAX_ATTEMPTS)
         attempts = run.deployment.failures[job]
         if attempts == 0:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
-        dead_letter = rows_naming(job, target.rows()) if gives_up else set()
+        if not baseline.unread_files and (names := target.unread(target.files())):  # such as dead letters
+            post(Topic.UNCHECKED, messages.unread_files(target.path, names))
+        if observer.first_exit is not None and observer.first_exit < attempts:
+            post(Topic.UNCHECKED, messages.exits_between_attempts(target.path, observer.first_exit))
         return Retries(
             job=job,
             attempts=attempts,
             gives_up=gives_up,
             backoffs_s=tuple(observer.longest_backoffs_s),
             first_delay_s=observer.first_delay_s,
-            dead_words=frozenset(words_in(dead_letter)) if dead_letter else None,
+            given_up=facts_in(target.rows()) if gives_up else Facts(),
             failpoints=tuple(observer.failpoints),
             starts=tuple(observer.starts),
             evidence=_judge_other_job(run, job, gives_up=gives_up),
@@ -129,7 +134,7 @@ def wait_for_recovery(run: WorkerRun) -> str | None:
     return job
 
 
-class _Observer:
+class RetryObserver:
     """Drives a run from one attempt to the next, and records the failpoints that the baseline has not reached."""
 
     def __init__(self, run: WorkerRun, baseline: WorkerBaseline) -> None:
@@ -137,8 +142,9 @@ class _Observer:
         self.starts: list[HandlerFailpoint] = []
         self.longest_backoffs_s: list[float] = []
         self.backoffs_s: list[float] = []
+        self.first_exit: int | None = None
+        """How many attempts had failed when the first worker exited."""
         self._run = run
-        self._job = baseline.first_job
         self._known_code = set(baseline.code)
         self._rows = run.target.rows()
         self._start_times: list[float] = []
@@ -150,10 +156,10 @@ class _Observer:
     def first_delay_s(self) -> float:
         return self._start_times[1] - self._start_times[0] if len(self._start_times) > 1 else 0
 
-    def run_out_of_attempts(self) -> bool:
-        """Return True once no further attempt comes, or False after ``MAX_ATTEMPTS``."""
+    def run_out_of_attempts(self, limit: int) -> bool:
+        """Return True once no further attempt comes, or False after this many."""
         run = self._run
-        while run.deployment.failures[self._job] < MAX_ATTEMPTS:
+        while run.deployment.failures.total() < limit:
             if not self._await_attempt():
                 return True
         run.deployment.wait(run.traits.settle_s, lambda: run.owed_job() is None)
@@ -161,7 +167,7 @@ class _Observer:
 
     def _await_attempt(self) -> bool:
         run = self._run
-        failures = run.deployment.failures[self._job]
+        failures = run.deployment.failures.total()
         lease_s = run.target.config.lease_s
         # Once a back-off has proved to be long, only let the worker finish what it is doing before the next leap.
         is_known_to_wait = bool(self.backoffs_s) and not run.traits.has_long_jobs
@@ -181,12 +187,14 @@ class _Observer:
         deployment = self._run.deployment
 
         def has_failed() -> bool:
-            return deployment.failures[self._job] > failures
+            return deployment.failures.total() > failures
 
         deployment.wait(timeout_s, lambda: has_failed() or self._worker.poll() is not None, self._record)
         if not has_failed() and self._worker.poll() is not None:
             if self._run.traits.import_sets_up:
                 raise Unsupported(messages.CANNOT_RESTART)
+            if self.first_exit is None:
+                self.first_exit = failures
             self._worker = deployment.start_worker()
             deployment.wait(self._run.traits.settle_s, has_failed, self._record)
         return has_failed()

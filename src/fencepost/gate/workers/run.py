@@ -6,7 +6,7 @@ import re
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import psutil
@@ -25,16 +25,17 @@ from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, WorkerProblem
 from fencepost.gate.workers.history import History
-from fencepost.gate.workers.pending import StoredWord, rows_naming, words_in
+from fencepost.gate.workers.pending import StoredWord, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
+from fencepost.gate.workers.results import Results
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.time_warp import TimeWarp
 
 FEW_JOBS = JOB_NAMES[:2]  # one job for the fault, and one that must not be affected
 QUIET_S = 1.5  # workers get their usual time and this much more to settle
 RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for abandoned jobs only every few seconds
-# The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
-MAX_WORKERS_PER_RUN = 4
+# The first worker, two successors for a takeover, one after another lease, and one if the first is killed in the end.
+MAX_WORKERS_PER_RUN = 5
 LATE_START_S = 10  # the extra time for a worker that starts more slowly than the first one
 BUSY_LOOKS = 50  # a worker on standby also wakes up now and then
 BUSY_LOOK_INTERVAL_S = 0.01
@@ -52,10 +53,8 @@ class WorkerTraits:
     """How long a new worker takes to start and to complete ``FEW_JOBS``."""
     pending_words: frozenset[StoredWord] = frozenset()
     """The words that are stored only while a job is unfinished."""
-    job_tables: frozenset[str] = frozenset()
-    """See ``tables_of_jobs``."""
-    keeps_results: bool = False
-    """Whether the worker stores a row about a job after its effect, as by setting its status to "done"."""
+    results: Results = field(default_factory=Results)
+    """How the result of a job is stored. This is learned later, for the checks that need it."""
 
     @property
     def has_long_jobs(self) -> bool:
@@ -66,6 +65,11 @@ class WorkerTraits:
     def settle_s(self) -> float:
         """The time in which a new worker does all that it usually does."""
         return self.usual_s + QUIET_S
+
+    @property
+    def quiet_s(self) -> float:
+        """The time in which a worker acknowledges a job after its effect. A long job may go on for a while."""
+        return self.settle_s if self.has_long_jobs else QUIET_S
 
     @property
     def recovery_s(self) -> float:
@@ -91,7 +95,7 @@ class WarpedClock(DeploymentClock):
         super().__init__(launcher.directory)
         self.warp = TimeWarp(launcher.directory)
         # Setting the shift to zero undoes the shifts of an earlier run, and tells whether the clock can be set at all.
-        self.moves_storage = target.storage.shift_clock(0)
+        self.moves_storage = target.shift_clock(0)
         self._target = target
         self._launcher = launcher
         self.stopwatch = Stopwatch(os.getpid())
@@ -142,7 +146,7 @@ class WarpedClock(DeploymentClock):
         return self.warp.poll_interval_s()
 
     def advance(self, seconds: float) -> None:
-        self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9 + seconds)
+        self._target.shift_clock(self.board.clock_offset_ns / 1e9 + seconds)
         super().advance(seconds)
 
     def _running_pids(self) -> list[int]:
@@ -190,7 +194,7 @@ class WorkerRun:
         worker = self.deployment.start_paused(failpoint, timeout_s, job_s, backoffs_s)
         if worker is None:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
-        if not event.applies_to(worker.failpoint.report, has_server=self.target.has_server):
+        if not event.applies_to(worker.failpoint.report, has_server=bool(self.target.servers)):
             raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
         return worker
 
@@ -204,7 +208,7 @@ class WorkerRun:
             history=History(self.deployment.history.read()),
             jobs=tuple(self.jobs),
             guarantee=self.guarantee,
-            server=self.target.storage.kind,
+            servers=self.target.servers,
             pending_words=frozenset(self.stored_pending_words()),
         )
 
@@ -298,10 +302,7 @@ class WorkerRun:
         failing = self.failing
         if failing is None or failing.job != job or failing.fate is Fate.RETRY:
             return False
-        if failing.fate is Fate.NOTHING:
-            return True
-        rows = rows_naming(job, self.target.rows())
-        return bool(rows) and words_in(rows) & self.traits.pending_words <= failing.dead_words
+        return failing.fate is Fate.NOTHING or self.traits.results.shows_dead_letter(self.target.rows())
 
     def _wait_until_done(self, job: str) -> bool:
         return self.deployment.wait(self.traits.recovery_s, lambda: self.deployment.completions[job] > 0)

@@ -86,7 +86,11 @@ PAUSES: dict[Pause, Tool] = {
     Pause.UNTIL_TAKEOVER: worker_events.pause_until_takeover,
     Pause.UNTIL_SETTLED: worker_events.pause_worker,
 }
-SERVER_SETUPS = {ServerKind.POSTGRES: worker_script.use_empty_postgres, ServerKind.REDIS: worker_script.use_empty_redis}
+SERVER_SETUPS: dict[tuple[ServerKind, ...], Tool] = {
+    (ServerKind.POSTGRES,): worker_script.use_empty_postgres,
+    (ServerKind.REDIS,): worker_script.use_empty_redis,
+    (ServerKind.POSTGRES, ServerKind.REDIS): worker_script.use_both_servers,
+}
 
 # The stages of a run with a fault, by the number of workers that have started
 FIRST_SUCCESSOR = 2
@@ -119,9 +123,9 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     options = [f"settle_s={math.ceil(traits.settle_s)}"]
     if target.config.command:
         options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
-    if evidence.server:
-        tools.add(SERVER_SETUPS[evidence.server])
-        options.append(f"use_server={SERVER_SETUPS[evidence.server].__name__}")
+    if evidence.servers:
+        tools.add(SERVER_SETUPS[evidence.servers])
+        options.append(f"use_server={SERVER_SETUPS[evidence.servers].__name__}")
 
     workers = _workers_needed(evidence)
     steps, tools_of_steps = _steps(target.config, traits, evidence, workers)
@@ -152,7 +156,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     draft = Draft(
         lines=tuple(code.split("\n")),
         obstacle=_obstacle(evidence, traits),
-        server_instructions=_instructions(evidence.server, advances_clock=advances_clock),
+        server_instructions=_instructions(evidence.servers, advances_clock=advances_clock),
         has_fault=evidence.is_staged,
         depends_on_timing=not evidence.is_staged and workers > 1,
     )
@@ -193,7 +197,7 @@ def _steps(
     if isinstance(evidence.problem, EarlyRetry):
         return [*steps, "pause_briefly(deployment, worker)"], [worker_events.pause_briefly]
     tools = [_injector(fault)]
-    if workers == AFTER_FINAL_KILL:
+    if workers >= AFTER_FINAL_KILL:
         tools.append(worker_events.kill_worker)
     return [*steps, *_steps_with_fault(config, fault, evidence, workers)], tools
 
@@ -275,7 +279,7 @@ def _steps_with_fault(config: WorkerConfig, fault: WorkerFault, evidence: Worker
     steps = ["# This also starts the next worker.", *injection, *_backoff(evidence)]
     if workers >= SECOND_SUCCESSOR:
         steps.append(f"deployment.start_successor(delay_s={lease})")
-    if workers == AFTER_FINAL_KILL:
+    if workers >= AFTER_FINAL_KILL:
         steps.append(f"kill_worker(deployment, worker, lease_s={lease})")
     return steps
 
@@ -307,9 +311,9 @@ def _symptom(evidence: WorkerEvidence, workers: int) -> symptoms.Indicator:
 def _where_to_look(evidence: WorkerEvidence) -> list[str]:
     """Return a line that tells the reader how the storage shows a stale write, which the program does not inspect."""
     problem = evidence.problem
-    if not (isinstance(problem, ResultOverwritten) and problem.new_words):
+    if not (isinstance(problem, ResultOverwritten) and problem.change and problem.change.new):
         return []
-    hint = f"look at the stored job: in the check, the first worker wrote {problem.new_words[0]!r} there"
+    hint = f"look at {problem.change.place}: in the check, the first worker wrote {problem.change.new!r} there"
     return [f"print({hint!r})"]
 
 
@@ -337,15 +341,17 @@ def _obstacle(evidence: WorkerEvidence, traits: WorkerTraits) -> str:
     return ""
 
 
-def _instructions(server: ServerKind | None, *, advances_clock: bool) -> tuple[str, ...]:
+def _instructions(servers: tuple[ServerKind, ...], *, advances_clock: bool) -> tuple[str, ...]:
     lines = [
         "It needs the packages psutil and time-machine. Add the directories of your own",
         "modules to PYTHONPATH. The workers run in a new temporary directory.",
     ]
-    if server is ServerKind.POSTGRES:
+    if ServerKind.POSTGRES in servers:
         lines.append("It also needs psycopg, whichever driver the worker uses.")
-    if server:
-        lines.append(f"Pass the URL of an empty {server} database as the only argument.")
+    if len(servers) == 1:
+        lines.append(f"Pass the URL of an empty {servers[0]} database as the only argument.")
+    elif servers:
+        lines.append(f"Pass the URLs of an empty {' and an empty '.join(servers)} database, in this order.")
     if advances_clock:
         lines.append("It advances only Python's clock, so a lease by the database's clock does not expire.")
     return tuple(lines)

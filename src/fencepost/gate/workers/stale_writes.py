@@ -1,83 +1,173 @@
-"""Finds a worker that resumes after its lease has expired, and overwrites the result of its successor.
+"""Resumes a worker after its lease has expired. Once its successor has succeeded, the result must be that of a success.
 
-The schema is unknown, so the *result* of a job is any row that names the job, that was written during the pause, and
-that does not look unfinished. Once the successor has settled, only the resumed worker has a reason to change it.
+If the stale worker resumes after its successor has finished, it may *overwrite* the result. A guard such as
+``WHERE state = 'running'`` prevents that, but not the other order, in which the successor's result is *dropped*::
+
+    worker 1                  worker 2                  the row of the job
+    starts the job; paused                              running, attempt 1
+                              starts the job; paused    running, attempt 2
+    raises, writes; paused                              broken, attempt 2
+                              completes, writes         broken, attempt 2
+
+The stale worker's first write may be a harmless one, such as a heartbeat. So if it touches the job at all, the run is
+repeated with one more of its writes each time, until it stops writing or starts the job anew.
+
+Invariants
+----------
+- The storage is read after each statement, because a retry may soon bring the right result back.
+- The turn of the stale worker takes no time out of the successor's lease, or a correct worker would claim the job
+  again. So the clock is set back before that turn. Both workers are suspended then, and neither sees it go backward.
 """
 
 import signal
 
-from fencepost.deployment.controller import PausedWorker
-from fencepost.gate.workers.findings import ResultOverwritten
-from fencepost.gate.workers.pending import Rows, rows_naming, words_in, words_to_show
+from fencepost.base.notices import Topic, post
+from fencepost.deployment.controller import PausedWorker, ReachedFailpoint
+from fencepost.deployment.protocol import WorkerFailpointKind
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.facts import Fact, facts_in
+from fencepost.gate.workers.failing import NextAttempt
+from fencepost.gate.workers.findings import ResultDropped, ResultOverwritten
 from fencepost.gate.workers.records import Overwrote
-from fencepost.gate.workers.run import QUIET_S, WorkerRun
-from fencepost.program.worker_events import wake_worker
+from fencepost.gate.workers.run import WorkerRun
+from fencepost.program.worker_events import await_takeover, wake_until, wake_worker
+from fencepost.storage.rows import Rows, StoredRow
+
+STALE_TURN_S = 3  # the time for the stale worker to write; a library may collect its results for a moment
+MAX_STALE_WRITES = 3  # such as a heartbeat, the release of the lease, and the new status
 
 
-def pause_and_watch(run: WorkerRun, worker: PausedWorker) -> ResultOverwritten | None:
-    """Do what ``worker_events.pause_worker`` does, and return the first result that the resumed worker changes."""
+def await_successor(run: WorkerRun, stale: PausedWorker) -> PausedWorker | None:
+    """Suspend a worker at the start of a job. Return the successor that has started the same job, also suspended."""
+    delay_s = run.target.config.lease_s + STALE_TURN_S
+    successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
+    if successor is None and not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
+        post(Topic.UNCHECKED, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
+    return successor
+
+
+def resume_after_successor(run: WorkerRun, stale: PausedWorker) -> ResultOverwritten | None:
+    """Do what ``worker_events.pause_worker`` does, and return the first result that the resumed worker replaces."""
     deployment = run.deployment
-    deployment.signal_worker(worker.process, signal.SIGSTOP)
-    watch = _Watch(run, worker)
+    results = run.traits.results
+    deployment.signal_worker(stale.process, signal.SIGSTOP)
+    rows_at_pause = run.target.rows()
+    completions_at_pause = deployment.completions.copy()
     deployment.start_successor(run.target.config.lease_s)
-    has_results = watch.note_results()
-    wake_worker(deployment, worker)
-    if has_results:
-        watch.until_settled()
-    deployment.settle()
-    return watch.overwritten
+    completed = list(deployment.completions - completions_at_pause)
+    if not (completed and results.success):
+        wake_worker(deployment, stale)
+        return None
+
+    deployment.wait(run.traits.quiet_s)  # the successor may not have acknowledged its last job yet
+    stored = run.target.rows() - rows_at_pause
+    replacements: list[Rows] = []
+    held_job = run.failing.job if run.failing else stale.failpoint.report.job
+    job = held_job if held_job in completed else completed[0]
+
+    def compare(_failpoint: ReachedFailpoint) -> None:
+        if not replacements and results.is_replaced(stored, rows := run.target.rows() - rows_at_pause):
+            replacements.append(rows)
+            deployment.history.append(Overwrote(deployment.index_of(stale.process), job))
+
+    deployment.board.reports_statements = True
+    wake_worker(deployment, stale)
+    deployment.wait(run.traits.quiet_s, lambda: bool(replacements), compare)
+    deployment.board.reports_statements = False
+    if not replacements:
+        return None
+    has_failed = run.failing is not None and run.failing.job == job
+    is_harmful = has_failed or results.shows_dead_letter(replacements[0] - stored)
+    return ResultOverwritten(job, results.change(stored, replacements[0]), is_harmful)
 
 
-class _Watch:
-    """Compares the storage with what it held when the worker was paused, and when it was resumed."""
+class Takeover:
+    """One run with one job, in which the stale worker may make this many writes before its successor continues."""
 
-    def __init__(self, run: WorkerRun, worker: PausedWorker) -> None:
-        self.overwritten: ResultOverwritten | None = None
+    def __init__(self, run: WorkerRun, stale_writes: int) -> None:
         self._run = run
-        self._worker = worker
-        self._rows_at_pause = run.target.rows()
-        self._completions_at_pause = run.completions()
-        self._results: dict[str, Rows] = {}
-        # A job that is slow may go on for long after its effect.
-        self._quiet_s = run.traits.settle_s if run.traits.has_long_jobs else QUIET_S
+        self._stale_writes = stale_writes
+        self._writes = 0
+        self._has_restarted_job = False
+        self._has_taken_job = False
+        self._has_completed = False
+        self._has_stored_success = False
 
-    def note_results(self) -> bool:
-        """Note the results of the jobs that have completed during the pause, and return whether there are any."""
-        if self._read_results():
-            self._run.deployment.wait(self._quiet_s)  # the successor may not have acknowledged its last job yet
-            self._results = self._read_results()
-        self._run.deployment.board.reports_statements = bool(self._results)
-        return bool(self._results)
+    @property
+    def has_used_all_writes(self) -> bool:
+        return self._writes == self._stale_writes
 
-    def until_settled(self) -> None:
-        """Look at the storage after each statement, because a retry may soon bring the same result back."""
-        deployment = self._run.deployment
-        deployment.wait(self._quiet_s, lambda: self.overwritten is not None, lambda _failpoint: self._compare())
-        deployment.board.reports_statements = False
-
-    def _read_results(self) -> dict[str, Rows]:
-        written = self._run.target.rows() - self._rows_at_pause
-        completed = [job for job, times in self._run.completions().items() if times > self._completions_at_pause[job]]
-        results = {job: rows_naming(job, written) for job in completed}
-        return {job: rows for job, rows in results.items() if rows}
-
-    def _compare(self) -> None:
+    def resume(self, stale: PausedWorker) -> ResultDropped | None:
+        """Let a successor start the job of the stale worker. Then let the stale worker end its attempt first."""
         run = self._run
-        rows = run.target.rows()
-        if self.overwritten or not rows:  # no rows can be read while a table is locked
-            return
-        for job, result in self._results.items():
-            now = rows_naming(job, rows)
-            # A result that is deleted may have been cleaned up, and one that looks unfinished was none yet.
-            if result <= rows or now <= result or words_in(result) & run.traits.pending_words:
-                continue
-            lost_words = words_in(result - rows) - words_in(now)
-            new_words = words_in(now) - words_in(result)
-            self.overwritten = ResultOverwritten(
-                job,
-                lost_words=tuple(sorted(stored.word for stored in lost_words)),
-                new_words=words_to_show(new_words, run.traits.pending_words),
-                is_harmful=run.failing is not None and run.failing.job == job,
-            )
-            run.deployment.history.append(Overwrote(run.deployment.index_of(self._worker.process), job))
-            return
+        deployment = run.deployment
+        rows_at_pause = run.target.rows()
+        successor = await_successor(run, stale)
+        if successor is None or run.traits.results.held is None:  # then no sample shows what to expect
+            for worker in filter(None, (stale, successor)):
+                wake_worker(deployment, worker)
+            return None
+
+        held = run.target.rows()
+        claimed_rows = {row for row in held - rows_at_pause if row.cells}
+        held_facts = run.traits.results.held.intersection(facts_in(held))
+        writer = self._give_turn(stale, claimed_rows, held_facts)
+        left = run.target.rows()
+        self._has_taken_job = not held_facts <= facts_in(left).keys()
+        self._has_restarted_job = False
+        self._watch(successor)
+        if writer:  # it may hold a lock for which the successor waits
+            self._watch(writer)
+        if self._has_stored_success or not self._has_completed or left == held:
+            return None
+        is_harmful = run.failing is None or run.failing.next_attempt is not NextAttempt.PERHAPS_ENDLESS
+        change = run.traits.results.change(held, left)
+        return ResultDropped(run.jobs[0], change, is_harmful, writer.failpoint.name if writer else "")
+
+    def _give_turn(
+        self, stale: PausedWorker, claimed_rows: set[StoredRow], held_facts: frozenset[Fact]
+    ) -> PausedWorker | None:
+        """Wake the stale worker, and suspend it again after its last write. Return None if it makes fewer.
+
+        Writes count once one of these rows or facts, which show that the successor holds the job, has gone.
+        """
+        run = self._run
+        deployment = run.deployment
+        states = [run.target.rows()]
+
+        def follows_last_write(failpoint: ReachedFailpoint) -> bool:
+            self._has_restarted_job |= failpoint.report.kind is WorkerFailpointKind.JOB_START
+            rows = run.target.rows()
+            has_touched_job = not (claimed_rows <= rows.keys() and held_facts <= facts_in(rows).keys())
+            if has_touched_job and rows != states[-1] and not self._has_restarted_job:
+                self._writes += 1
+            states.append(rows)
+            return self.has_used_all_writes
+
+        run.clock.advance(-STALE_TURN_S)
+        started = run.clock.poll()
+        writer = wake_until(deployment, stale, follows_last_write, STALE_TURN_S)
+        run.clock.advance(max(0, STALE_TURN_S - (run.clock.poll() - started)))
+        if self._writes or run.traits.results.change(states[0], states[-1]):
+            deployment.history.append(Overwrote(deployment.index_of(stale.process), run.jobs[0]))
+        return writer
+
+    def _watch(self, worker: PausedWorker) -> None:
+        """Wake a worker, and wait until a success is stored, or the job starts once more."""
+        run = self._run
+
+        def is_decided() -> bool:
+            return self._has_stored_success or self._has_restarted_job
+
+        def note(failpoint: ReachedFailpoint) -> None:
+            self._has_completed |= failpoint.report.kind is WorkerFailpointKind.JOB_DONE
+            if self._has_completed and not is_decided():
+                rows = run.target.rows()
+                self._has_stored_success = run.traits.results.shows_success(rows, was_taken_away=self._has_taken_job)
+                self._has_restarted_job = failpoint.report.kind is WorkerFailpointKind.JOB_START
+
+        run.deployment.board.reports_statements = True
+        wake_worker(run.deployment, worker)
+        # The sample has had ``settle_s``, and a result that is only a little later than there is not dropped.
+        run.deployment.wait(run.traits.settle_s + run.traits.quiet_s, is_decided, note)
+        run.deployment.board.reports_statements = False

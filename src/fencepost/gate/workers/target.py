@@ -2,6 +2,7 @@
 
 import os
 import sys
+from collections.abc import Iterable, Sequence
 from importlib.util import decode_source
 from pathlib import Path
 from types import ModuleType
@@ -9,51 +10,68 @@ from typing import Any
 
 from fencepost.gate.workers.bootstrap import BootstrapSettings
 from fencepost.gate.workers.config import prefer_this_python, read_config
-from fencepost.gate.workers.pending import Rows
+from fencepost.gate.workers.facts import without_ids
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.files.directory import restore_directory
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.resources import Resources
+from fencepost.storage.rows import Rows
+from fencepost.storage.sqlite.files import COMPANION, is_database
 
 
 class WorkerTarget:
     """The worker that a check file describes. It has no model: what is checked is how often each job completes.
 
     ``module`` is the check file, just imported under its bare name. ``home`` is the working directory of the workers,
-    and identifies their data in ``storage``. The constructor raises ``ConfigError`` if an option is not valid.
+    and identifies their data in the ``storages``. The constructor raises ``ConfigError`` if an option is not valid.
     """
 
-    def __init__(self, module: ModuleType, home: Path, storage: Storage[Any], resources: Resources) -> None:
+    def __init__(self, module: ModuleType, home: Path, storages: Sequence[Storage[Any]], resources: Resources) -> None:
         self.path = Path(module.__file__ or "")
         self.name = self.path.stem
         self.source = decode_source(self.path.read_bytes())  # read now, since the file may change during the run
         self.config = read_config(module)
         self.home = home
-        self.storage = storage
+        self._storages = storages
+        self.servers = tuple(storage.kind for storage in storages if storage.kind)
+        """The servers that keep the jobs; none if local files do."""
         self.resources = resources
         self.bootstrap_settings = BootstrapSettings(
             check_file=str(self.path),
             package=module.__package__,
             import_path=tuple(str(entry) for entry in sys.path),
             working_directory=str(home),
-            drivers=tuple(storage.drivers),
-            storage_url=guard.storage.text if self.has_server and guard.storage else "",
-            owns_server=isinstance(storage, ServerStorage) and storage.is_ours,
+            drivers=tuple(driver for storage in storages for driver in storage.drivers),
+            servers=tuple(
+                (url.text, storage.is_ours)
+                for storage in storages
+                if isinstance(storage, ServerStorage) and (url := guard.storage_of(storage.kind))
+            ),
         )
-
-    @property
-    def has_server(self) -> bool:
-        """Whether the jobs are kept in a server, and not in local files."""
-        return self.storage.kind is not None
 
     def reset_storage(self) -> None:
         """Empty the storage, and the working directory even if the storage is elsewhere."""
         restore_directory(self.home, {})
-        self.storage.restore(self.home, None)
+        for storage in self._storages:
+            storage.restore(self.home, None)
+
+    def shift_clock(self, seconds: float) -> bool:
+        """Set the clocks of all servers this far ahead of the real time. Return False if one cannot be set."""
+        results = [storage.shift_clock(seconds) for storage in self._storages]
+        return all(results)
 
     def rows(self) -> Rows:
         """Return what is committed in the storage, without blocking the workers."""
-        return self.storage.committed_rows(self.home)
+        return sum((storage.committed_rows(self.home) for storage in self._storages), Rows())
+
+    def files(self) -> set[Path]:
+        """Return the files in the working directory."""
+        return {Path(parent, name) for parent, _, names in os.walk(self.home) for name in names}
+
+    def unread(self, files: Iterable[Path]) -> frozenset[str]:
+        """Name those of the files whose content is not read, and whose writes have no failpoint. Ids become ``*``."""
+        others = [path for path in files if self.servers or not is_database(COMPANION.sub("", str(path)))]
+        return frozenset(without_ids(str(path.relative_to(self.home))) for path in others)
 
     def environment(self) -> dict[str, str]:
         """Return the environment for a new worker process. It inherits the variables that point to the storage."""

@@ -29,9 +29,8 @@ from fencepost.gate.workers.findings import (
 )
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
-from fencepost.gate.workers.stale_writes import pause_and_watch
+from fencepost.gate.workers.stale_writes import MAX_STALE_WRITES, Takeover, resume_after_successor
 from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
-from fencepost.gate.workers.takeover import MAX_STALE_WRITES, Takeover
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
 from fencepost.storage.busy import is_busy_message
@@ -56,7 +55,7 @@ def check_event(
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
     if part == UNSEEN_STORAGE:
-        raise Unsupported(messages.DRIVER_NOT_SEEN)
+        raise Unsupported(messages.FILES_NOT_SEEN if baseline.unread_files else messages.DRIVER_NOT_SEEN)
     guarantee = target.config.guarantees[event]
     follows_fetch = event is WorkerEvent.HELD_UP and part in baseline.fetches
     jobs = (baseline.first_job,) if pause is Pause.UNTIL_TAKEOVER else FEW_JOBS
@@ -213,9 +212,9 @@ class _EventCheck:
                 self._pause_briefly()
             case Pause.UNTIL_TAKEOVER:
                 self._stale_action = self._takeover.resume(self._worker)
-                self._run.deployment.settle()
             case Pause.UNTIL_SETTLED:
-                self._stale_action = pause_and_watch(self._run, self._worker)
+                self._stale_action = resume_after_successor(self._run, self._worker)
+        self._run.deployment.settle()
 
     def _pause_briefly(self) -> None:
         run = self._run
@@ -224,7 +223,6 @@ class _EventCheck:
         if run.failing:
             delay_s = History(run.deployment.history.read()).delay_of_retry_by_first_worker(run.failing.job)
             self._stale_action = None if delay_s is None else EarlyRetry(run.failing.job, delay_s)
-        run.deployment.settle()
 
     def _disconnect(self) -> None:
         """Break the connection. Until it exits, the worker must keep taking jobs: nothing else would replace it."""

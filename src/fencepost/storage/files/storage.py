@@ -23,6 +23,7 @@ from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.resources import Resources
+from fencepost.storage.rows import Rows, StoredRow
 from fencepost.storage.sqlite import content as sqlite_content
 from fencepost.storage.sqlite import files as sqlite_files
 from fencepost.storage.sqlite.backend import scheduled_sqlite
@@ -45,7 +46,7 @@ class FileStorage(Storage[DirectorySnapshot]):
 
     @property
     def drivers(self) -> Sequence[str]:
-        return ("sqlite",)
+        return ("sqlite", "files")
 
     def interceptors(self) -> Sequence[Interceptor]:
         """Return no interceptors: the ``Instruments`` intercept SQLite and files for every storage."""
@@ -114,14 +115,21 @@ class FileStorage(Storage[DirectorySnapshot]):
         """Return the snapshot as it is: SQLite generates the same ids from the same file."""
         return snapshot
 
-    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
-        """Read a copy of the directory, because a reader of the original would block the writers."""
-        rows: set[tuple[str, str]] = set()
+    def committed_rows(self, directory: Path) -> Rows:
+        """Read a copy of the directory, because a reader of the original would block the writers.
+
+        A file that is no database is a row of the table "files", with its name but not its content.
+        """
+        rows = Rows()
         with tempfile.TemporaryDirectory() as copy:
             with contextlib.suppress(shutil.Error):  # a journal may vanish while it is being copied
                 shutil.copytree(directory, copy, ignore=shutil.ignore_patterns("*-shm"), dirs_exist_ok=True)
-            for path in Path(copy).rglob("*"):
-                rows |= sqlite_files.read_rows(path)
+            for path in list(filter(Path.is_file, Path(copy).rglob("*"))):
+                if sqlite_files.is_database(str(path)):
+                    rows += sqlite_files.read_rows(path)
+                elif not sqlite_files.COMPANION.search(path.name):
+                    cells = (("directory", str(path.parent.relative_to(copy))), ("name", path.name))
+                    rows[StoredRow("files", cells)] += 1
         return rows
 
     def keep_imported(self, directory: Path) -> None:

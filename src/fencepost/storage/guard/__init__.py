@@ -9,7 +9,7 @@ This guards against mistakes. It is not a sandbox: ``docs/safety.md`` lists what
 
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerURL
@@ -37,11 +37,11 @@ def install_permanently(policy: Policy) -> None:
         _install(policy)
 
 
-def install_in_worker(storage_url: str, *, owns_server: bool) -> None:
-    """Guard a new Python process of a worker, which inherits only the environment."""
+def install_in_worker(servers: Iterable[tuple[str, bool]]) -> None:
+    """Guard a new Python process, which inherits only the environment. ``servers`` has the arguments of ``use``."""
     install_permanently(Policy.from_environment())
-    if storage_url:
-        guard.use(ServerURL.parse(storage_url), owns_server=owns_server)
+    for url, owns_server in servers:
+        guard.use(ServerURL.parse(url), owns_server=owns_server)
 
 
 def _install(policy: Policy) -> contextlib.ExitStack:

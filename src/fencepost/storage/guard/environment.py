@@ -10,7 +10,7 @@ the guard can tell which server the variable named before.
 import contextlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -100,15 +100,15 @@ def add_secrets() -> None:
             add_secret(url.password)
 
 
-def hide_other_servers(storage: ServerKind | None, scratch_file: Path, policy: Policy) -> None:
-    """Replace the variables that the storage does not set, unless they name an allowed server.
+def hide_other_servers(storages: Collection[ServerKind | None], scratch_file: Path, policy: Policy) -> None:
+    """Replace the variables that the storages do not set, unless they name an allowed server.
 
     They are not removed: code that needs one would fail with a confusing error, or load it again from ``.env``.
     """
     for kind, name in URL_VARIABLES.items():
-        if kind is not storage:
+        if kind not in storages:
             _hide_url(name, scratch_file, policy)
-    if storage is not ServerKind.POSTGRES:
+    if ServerKind.POSTGRES not in storages:
         _hide_libpq_host(policy)
 
 

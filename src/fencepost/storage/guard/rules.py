@@ -32,9 +32,9 @@ class _Installation:
     """Everything that the guard learns while it is installed."""
 
     policy: Policy
-    storage: ServerURL | None = None
-    import_storage: ServerURL | None = None
-    owns_server: bool = False
+    storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
+    import_storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
+    owns_server: dict[ServerKind, bool] = field(default_factory=dict)
     listeners: set[Endpoint] = field(default_factory=set)
     servers_by_proxy: dict[Endpoint, Endpoint] = field(default_factory=dict)
     names_by_address: dict[str, str] = field(default_factory=dict)
@@ -87,19 +87,22 @@ class Guard:
         return self._installation.policy if self._installation else Policy()
 
     @property
-    def storage(self) -> ServerURL | None:
-        """The server and the database that the code under test should use now."""
-        return self._installation.storage if self._installation else None
+    def has_storage(self) -> bool:
+        """Whether the code under test has a server. A whole worker may have one of each kind."""
+        return bool(self._installation and self._installation.storages)
 
-    @property
-    def import_storage(self) -> ServerURL | None:
-        """The storage that the environment named while the check file was imported."""
-        return self._installation.import_storage if self._installation else None
+    def storage_of(self, kind: ServerKind | None) -> ServerURL | None:
+        """Return the server of this kind, with the database that the code under test should use now."""
+        return self._installation.storages.get(kind) if self._installation and kind else None
 
-    @import_storage.setter
-    def import_storage(self, storage: ServerURL | None) -> None:
+    def import_storage_of(self, kind: ServerKind) -> ServerURL | None:
+        """Return what the environment named while the check file was imported."""
+        return self._installation.import_storages.get(kind) if self._installation else None
+
+    def begin_import(self) -> None:
+        """Remember the current storages as those of the import."""
         if self._installation:
-            self._installation.import_storage = storage
+            self._installation.import_storages = self._installation.storages.copy()
 
     def use(self, storage: ServerURL, *, owns_server: bool) -> None:
         """Point the code under test at this storage.
@@ -108,11 +111,11 @@ class Guard:
         """
         if not self._installation:
             return
-        if storage != self._installation.storage:
+        if storage != self.storage_of(storage.kind):
             add_secret(storage.password)
             environment.point_at(storage)
-        self._installation.storage = storage
-        self._installation.owns_server = owns_server
+        self._installation.storages[storage.kind] = storage
+        self._installation.owns_server[storage.kind] = owns_server
 
     def trusted(self) -> contextlib.AbstractContextManager[None]:
         """Do not check the connections of the current thread within the context, because they are Fencepost's own."""
@@ -130,7 +133,7 @@ class Guard:
         """Return the proxy through which this process must reach an endpoint, or None if it connects directly."""
         if self._start_proxy is None:
             return None
-        for storage in self._storages():
+        for storage in self._storages(ServerKind.POSTGRES):
             if storage.endpoint.covers(endpoint):
                 with self.trusted():
                     proxy = self._start_proxy(storage)
@@ -185,16 +188,15 @@ class Guard:
 
         This happens when the code under test reads a URL from the environment during its import, and keeps it.
         """
-        imported = self.import_storage
-        if not self.is_watching or imported is None or imported == self.storage:
-            return None
-        if imported.endpoint.covers(endpoint) and imported.database == database:
-            return self.storage
+        for kind in ServerKind:
+            imported, current = self.import_storage_of(kind), self.storage_of(kind)
+            if imported and imported.endpoint.covers(endpoint) and imported.database == database:
+                return current if self.is_watching and current != imported else None
         return None
 
-    def is_storage(self, endpoint: Endpoint) -> bool:
-        """Return whether this endpoint leads to the server of ``storage`` or of ``import_storage``."""
-        return any(storage.endpoint.covers(endpoint) for storage in self._storages())
+    def is_storage(self, endpoint: Endpoint, kind: ServerKind | None = None) -> bool:
+        """Return whether this endpoint leads to the server of a storage, or to that of the import."""
+        return any(storage.endpoint.covers(endpoint) for storage in self._storages(kind))
 
     def is_own_or_allowed(self, endpoint: Endpoint) -> bool:
         """Return whether this is the storage, a server of the code under test, or one that the user has allowed."""
@@ -210,7 +212,7 @@ class Guard:
         """
         if not self.is_watching:
             return
-        is_ours = self.is_storage(endpoint) and self._is_own_database(database)
+        is_ours = self._is_own_database(endpoint, database)
         if not is_ours and not self._is_local(endpoint):
             if not self.policy.allows(endpoint):
                 self.refuse_database(kind, endpoint, database)
@@ -253,18 +255,26 @@ class Guard:
     def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
         if kind is ServerKind.MYSQL:
             return "MySQL is not supported, so use SQLite or PostgreSQL in the check file"
-        if self.storage and kind in (None, self.storage.kind):
-            return f"connect to the URL that open() receives (also in ${environment.URL_VARIABLES[self.storage.kind]})"
+        if storages := self._storages(kind):
+            return f"connect to the URL that open() receives (also in ${environment.URL_VARIABLES[storages[0].kind]})"
         options = [_STORAGE_OPTIONS[kind]] if kind else _STORAGE_OPTIONS.values()
-        return f"set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server"
+        remedy = f"set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server"
+        return f"{remedy} (a whole worker may have {tuple(_STORAGE_OPTIONS.values())})" if self.has_storage else remedy
 
-    def _storages(self) -> list[ServerURL]:
-        return [storage for storage in (self.storage, self.import_storage) if storage is not None]
+    def _storages(self, kind: ServerKind | None) -> list[ServerURL]:
+        """Return the current storages and those of the import, of one kind or of all."""
+        if not self._installation:
+            return []
+        storages = [*self._installation.storages.values(), *self._installation.import_storages.values()]
+        return [storage for storage in storages if kind in (None, storage.kind)]
 
-    def _is_own_database(self, database: str | None) -> bool:
-        if database is None or (self._installation and self._installation.owns_server):
-            return True
-        return any(storage.database == database for storage in self._storages())
+    def _is_own_database(self, endpoint: Endpoint, database: str | None) -> bool:
+        owns_server = self._installation.owns_server if self._installation else {}
+        return any(
+            database in (None, storage.database) or owns_server[storage.kind]
+            for storage in self._storages(kind=None)
+            if storage.endpoint.covers(endpoint)
+        )
 
     def _is_local(self, endpoint: Endpoint) -> bool:
         """Return whether the endpoint is a listener, or a Unix socket in a scratch directory."""

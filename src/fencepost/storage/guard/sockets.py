@@ -87,7 +87,7 @@ def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _check_connection(endpoint: Endpoint, *, report: bool = True) -> None:
-    if guard.storage and guard.storage.kind is ServerKind.REDIS and guard.is_storage(endpoint):
+    if guard.is_storage(endpoint, ServerKind.REDIS):
         return  # the common case, which needs no look at the stack: any client may use Fencepost's own Redis
     if guard.is_proxy(endpoint):
         return  # the handshake is checked, as it names the database
@@ -130,8 +130,9 @@ def _recording_listener(bind: Function) -> Function:
         # The proxy of a worker or a reproducer leads to the storage's server, so it must not count as a listener.
         # Its name identifies it, because a reproducer has a copy of its source.
         caller = sys._getframe(1).f_code.co_qualname  # noqa: SLF001 - documented
-        if guard.storage and caller.startswith(f"{PostgresProxy.__name__}."):
-            guard.add_proxy(endpoint, guard.storage.endpoint)
+        storage = guard.storage_of(ServerKind.POSTGRES)
+        if storage and caller.startswith(f"{PostgresProxy.__name__}."):
+            guard.add_proxy(endpoint, storage.endpoint)
         else:
             guard.add_listener(endpoint)
 

@@ -127,9 +127,9 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
 
     def connecting(self, session: ProxySession) -> None:
         """Check the database once more, since a subprocess or another driver may have learned the proxy's address."""
-        if guard.storage is not None:
+        if storage := guard.storage_of(ServerKind.POSTGRES):
             database = session.parameters.get("database") or session.parameters.get("user", "")
-            guard.check_database(ServerKind.POSTGRES, guard.storage.endpoint, database=database)
+            guard.check_database(ServerKind.POSTGRES, storage.endpoint, database=database)
         if scheduling := self._scheduling:
             scheduling.scheduler.connecting(session)
 

@@ -14,12 +14,14 @@ import psycopg
 from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
+from fencepost.storage.rows import Rows, StoredRow, Value, value_of
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
 SCHEMA_QUERY = Path(__file__).with_name("describe_schema.sql").read_text(encoding="utf-8")
 SMALL_TABLE_BYTES = 512  # in the format of COPY; so few rows fit into one page
 _UNCONVERTED = "(ENCODING 'SQL_ASCII')"  # a database in that encoding may hold bytes that are not UTF-8
+BYTEA_OID = 17
 
 AdminConnection = psycopg.Connection[Any]
 """What ``Server.connect`` returns in the gate."""
@@ -100,11 +102,22 @@ def _has_outgrown_its_page(connection: AdminConnection, snapshot: PostgresSnapsh
     return connection.execute(query, [small_tables]).fetchone() is not None
 
 
-def read_rows_as_text(connection: AdminConnection) -> set[tuple[str, str]]:
-    """Return every row as the name of its table and its text."""
-    rows = set()
+def read_rows(connection: AdminConnection) -> Rows:
+    """Return every row, with its values as the server prints them. NULL is an empty text."""
+    rows = Rows()
     for table in relation_names(connection, "r"):
-        # A column with the same name would hide the alias of the table, so the alias is an unlikely name.
-        for (text,) in connection.execute(f"SELECT _::text FROM {table} _"):
-            rows.add((table, text))
+        cursor = connection.execute(f"SELECT * FROM ONLY {table}")
+        columns = list(enumerate(cursor.description or ()))
+        result = cursor.pgresult
+        assert result is not None
+        for row in range(result.ntuples):
+            cells = [(column.name, _cell(result.get_value(row, index), column.type_code)) for index, column in columns]
+            rows[StoredRow(table, tuple(cells))] += 1
     return rows
+
+
+def _cell(printed: bytes | None, type_oid: int) -> Value:
+    data = bytes(printed or b"")
+    if type_oid == BYTEA_OID and data.startswith(b"\\x"):
+        data = bytes.fromhex(data[2:].decode())
+    return value_of(data)

@@ -39,13 +39,14 @@ from fencepost.storage.postgres.snapshots import (
     PostgresSnapshot,
     SchemaDescription,
     SequencePosition,
-    read_rows_as_text,
+    read_rows,
     read_schema,
     read_snapshot,
     write_snapshot,
 )
 from fencepost.storage.redirection import FORGET_OVERRIDES_OF_HOST, hiding_other_servers
 from fencepost.storage.resources import Resources
+from fencepost.storage.rows import Rows
 from fencepost.storage.sqlite.backend import scheduled_sqlite
 from fencepost.storage.time.server_clock import ServerClock
 
@@ -216,16 +217,16 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         }
         return replace(snapshot, sequences=shifted)
 
-    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
+    def committed_rows(self, directory: Path) -> Rows:
         """Return all rows, or none if a table is being altered."""
         try:
             connection = self._connection(directory)
             with connection.transaction():
                 # A paused worker would hold its lock forever, so do not wait for it.
                 lock_all_tables(connection, "ACCESS SHARE MODE NOWAIT")
-                return read_rows_as_text(connection)
+                return read_rows(connection)
         except psycopg.DatabaseError:
-            return set()
+            return Rows()
 
     def keep_imported(self, directory: Path) -> None:
         """Keep what the import stored. Raise ``ConfigError`` if it left a connection open."""

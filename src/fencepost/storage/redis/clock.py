@@ -19,7 +19,7 @@ from fencepost.drivers.resp import RedisCommand
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.connection import AdminConnection
 from fencepost.storage.redis.timeouts import timeout_index
-from fencepost.storage.time.clock import VirtualClock
+from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.server_clock import ServerClock
 
 JUMP_S = 2  # more than the real time between two commands
@@ -30,6 +30,11 @@ EXTRAPOLATION_S = 0.0011
 RESPONSE_TIMEOUT_S = 0.1  # a paused server does not respond; the clock then runs again without the response
 
 _TIME_IN_SCRIPT = re.compile(rb"""call\s*\(\s*['"]time['"]""", re.IGNORECASE)  # as in redis.call('TIME')
+_MEASURES_TIME = re.compile(rb"""(^|call\s*\(\s*['"])(time|xautoclaim|xclaim|xpending)\b""", re.IGNORECASE)
+_CLOCK_CANNOT_BE_SET = (
+    "because the clock of the Redis server cannot be set;"
+    " run without --database, and install 'fencepost[redis]' on x86-64 Linux to get libfaketime"
+)
 _SCRIPTS_BY_NAME = (b"EVALSHA", b"EVALSHA_RO", b"FCALL", b"FCALL_RO")
 
 
@@ -41,7 +46,7 @@ class ClockSync:
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
-        self._frozen_at = 0.0  # Python's time when this process last froze the server's clock
+        self._caught_up_at = 0.0  # Python's time when this process last waited for the server
         self._steps_back = python_clock.steps_back
         # All forks share these two. The first is the millisecond after the last reading, on Python's clock.
         self._earliest_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
@@ -57,7 +62,10 @@ class ClockSync:
 
     def prepare(self, commands: Sequence[RedisCommand] = ()) -> None:
         """Move Python's clock past the last reading of the server's, and note whether these commands read it again."""
-        if self._server_clock is None or not self._python_clock.is_frozen:
+        if not self._python_clock.is_frozen:
+            return
+        if self._server_clock is None:
+            self._require_no_readings(commands)
             return
         if any(map(_has_script_with_time, commands)):
             self._has_script_with_time[0] = True
@@ -99,12 +107,7 @@ class ClockSync:
     def freeze(self) -> None:
         """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
         if self._server_clock is not None and self._python_clock.is_frozen:
-            set_clock = functools.partial(_freeze, self._server_clock)
-            self._set(set_clock)
-            # A short wait can end a short lease. ``sync`` cannot afford this, since a call may poll for minutes.
-            if abs(self._python_clock.now() - self._frozen_at) > STEP_S:
-                self._wait_until_caught_up(set_clock, STEP_S + self._python_clock.storage_lag_s)
-            self._frozen_at = self._python_clock.now()
+            self._set(functools.partial(_freeze, self._server_clock))
         else:
             self.sync()
 
@@ -122,8 +125,11 @@ class ClockSync:
 
     def _set(self, set_clock: Callable[[], None]) -> None:
         set_clock()
-        if self._detect_jump():  # every process must wait, even if another one already set the clock
-            self._wait_until_caught_up(set_clock, JUMP_S)
+        now = self._python_clock.now()
+        # Every process must wait, even if another one already set the clock. A short step can end a short lease.
+        if self._detect_jump() or abs(now - self._caught_up_at) > STEP_S:
+            self._wait_until_caught_up(set_clock, STEP_S + self._python_clock.storage_lag_s)
+            self._caught_up_at = now
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
@@ -131,16 +137,22 @@ class ClockSync:
         self._offset_s = self._python_clock.now() - self._python_clock.real_ns() / 1e9
         return abs(self._offset_s - previous_s) > JUMP_S
 
+    def _require_no_readings(self, commands: Sequence[RedisCommand]) -> None:
+        """Raise ``ConfigError`` if time was skipped, and the commands may ask the server how much has passed."""
+        if any(map(_may_measure_time, commands)):
+            self._has_script_with_time[0] |= any(map(_has_source, commands))
+        elif not self._reads_time(commands):
+            return
+        if self._python_clock.now() - START > JUMP_S:
+            raise ConfigError(f"cannot test TIME or the idle times of a stream, {_CLOCK_CANNOT_BE_SET}")
+
     # The next two methods also run in forks and threads, which cannot share a connection, so they open a new one.
 
     def _require_no_expiring_keys(self) -> None:
         with AdminConnection(self._url) as connection:
             keyspace = connection.execute("INFO", "keyspace").decode()
         if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
-            raise ConfigError(
-                "cannot test keys that expire, because the clock of the Redis server cannot be set;"
-                " run without --database, and install 'fencepost[redis]' on x86-64 Linux to get libfaketime"
-            )
+            raise ConfigError(f"cannot test keys that expire, {_CLOCK_CANNOT_BE_SET}")
 
     def _wait_until_caught_up(self, set_clock: Callable[[], None], tolerance_s: float) -> None:
         """Wait until the server has refreshed the time that it caches."""
@@ -176,5 +188,12 @@ def _now_ms() -> int:
 
 def _has_script_with_time(command: RedisCommand) -> bool:
     """Return whether a command contains the source of a script that calls ``TIME``."""
-    has_source = command[0].upper() in (b"EVAL", b"EVAL_RO", b"SCRIPT", b"FUNCTION")
-    return has_source and any(map(_TIME_IN_SCRIPT.search, command))
+    return _has_source(command) and any(map(_TIME_IN_SCRIPT.search, command))
+
+
+def _may_measure_time(command: RedisCommand) -> bool:
+    return any(map(_MEASURES_TIME.search, command if _has_source(command) else command[:1]))
+
+
+def _has_source(command: RedisCommand) -> bool:
+    return command[0].upper() in (b"EVAL", b"EVAL_RO", b"SCRIPT", b"FUNCTION")

@@ -10,11 +10,12 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
 from fencepost.drivers.redis import Packet, discard_result, intercept_packets, send_all
 from fencepost.drivers.resp import RedisCommand, data_commands
 from fencepost.findings.traces import Command
-from fencepost.storage.guard.addresses import Endpoint
+from fencepost.storage.guard.addresses import Endpoint, ServerKind
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce, report_blocked
@@ -22,6 +23,17 @@ from fencepost.storage.interception.tracing import record
 from fencepost.storage.redis.timeouts import timeout_index, with_short_timeouts
 
 MAX_FAILPOINT_BYTES = 400  # values and scripts can be long, and a report shows only their beginning
+LIMITS = {
+    b"FUNCTION": (
+        "Redis functions are not saved or reset with the keys, so a race in loading them is not found;"
+        " load them in open(), and not in a setup function"
+    ),
+    **dict.fromkeys(
+        (b"HEXPIRE", b"HEXPIREAT", b"HPEXPIRE", b"HPEXPIREAT", b"HSETEX", b"HGETEX"),
+        "the server removes expired fields of a hash in the background, so HLEN may count them and vary between runs",
+    ),
+}
+"""Where the checks are known to differ from a real server, by the command that shows it."""
 
 
 @dataclass(frozen=True)
@@ -35,6 +47,7 @@ class WatchedServer:
     """Runs after each failpoint, whoever then sends the commands."""
     set_clock: Callable[[socket.socket, list[RedisCommand]], AbstractContextManager[None]] = lambda *_: nullcontext()
     """Returns the context in which the interceptor sends the commands."""
+    after_send: Callable[[socket.socket, list[RedisCommand]], None] = lambda *_: None
 
 
 PacketSender = Callable[[socket.socket, bytes, Callable[[], None]], bool]
@@ -123,6 +136,7 @@ class RedisInterceptor(Interceptor):
                 report_blocked()
             with server.set_clock(packet.connection, commands):
                 send_unintercepted(packet.connection, with_short_timeouts(data))
+            server.after_send(packet.connection, commands)
         else:
             send_unintercepted(packet.connection, data)
 
@@ -141,6 +155,8 @@ def _announce(server: WatchedServer, commands: list[RedisCommand]) -> None:
     announce(Failpoint(FailpointKind.REQUEST, describe_commands(commands)))
     for command in commands:
         record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="backslashreplace") for word in command)))
+        if limit := LIMITS.get(command[0].upper()):
+            post(Topic.UNCHECKED, limit)
     server.prepare_clock(commands)
 
 
@@ -163,10 +179,11 @@ def _report_to_profiler(packet: Packet) -> None:
 
 def _redirected(address: Any) -> Any:
     """Send a client that read ``REDIS_URL`` during the import to the server of the current check."""
-    if guard.import_storage is None or not isinstance(address, tuple):
+    imported = guard.import_storage_of(ServerKind.REDIS)
+    if imported is None or not isinstance(address, tuple):
         return address
     host, port, *ipv6_fields = address
-    storage = guard.redirection(Endpoint(host, port), guard.import_storage.database)
+    storage = guard.redirection(Endpoint(host, port), imported.database)
     if storage is None:
         return address
     return (host, storage.port, *ipv6_fields)

@@ -12,6 +12,7 @@ NULL = (b"$-1\r\n", b"*-1\r\n", b"_\r\n")
 MAX_PEEK_BYTES = 2**16
 SERVER_READ_BYTES = 2**14  # in each round of its event loop, the server reads at least this much from each client
 FIRST_LOOK_MS = 50  # a client may get no response, or another thread may read it
+BLOCKED_MS = 1000  # far more than a short timeout, since the machine may be busy
 
 _STRINGS = (b"$", b"=", b"!")
 _ITEMS_PER_ELEMENT = {b"*": 1, b"~": 1, b">": 1, b"%": 2}
@@ -34,6 +35,12 @@ def execute_packet(connection: socket.socket, packet: bytes, count: int | None, 
     _wait_until_executed(connection, len(packet), admin)
     responses = split_responses(_peek(connection)[unread:])
     return responses if len(responses) == count else []
+
+
+def has_timed_out(connection: socket.socket) -> bool:
+    """Wait for the response to a blocking command with a short timeout, and return whether it is empty."""
+    _poll(connection, BLOCKED_MS)
+    return _peek(connection).endswith(NULL)
 
 
 def _wait_until_executed(connection: socket.socket, size: int, admin: AdminConnection) -> None:

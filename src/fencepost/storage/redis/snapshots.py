@@ -17,24 +17,6 @@ for _, key in ipairs(redis.call('KEYS', '*')) do
 end
 return found"""
 
-_READ_ITEMS = """local commands = {
-    string = {'MGET'}, list = {'LRANGE', 0, -1}, set = {'SMEMBERS'},
-    hash = {'HGETALL'}, zset = {'ZRANGE', 0, -1, 'WITHSCORES'},
-}
-local found = {}
-for _, key in ipairs(redis.call('KEYS', '*')) do
-    local kind = redis.call('TYPE', key).ok
-    local command = commands[kind]
-    if command and redis.call('PTTL', key) < 0 then
-        local words = redis.call(command[1], key, unpack(command, 2))
-        local width = (kind == 'hash' or kind == 'zset') and 2 or 1
-        for first = 1, #words, width do
-            found[#found + 1] = {key, table.concat(words, ' ', first, first + width - 1)}
-        end
-    end
-end
-return found"""
-
 
 class Key(NamedTuple):
     """The arguments of ``RESTORE``."""
@@ -64,12 +46,6 @@ def read_snapshot(connection: AdminConnection, main_database: int, other_databas
 def _read_keys(connection: AdminConnection, database: int) -> list[Key]:
     _, keys = connection.pipeline(["SELECT", database], ["EVAL", _DUMP_KEYS, 0])
     return [Key(*key) for key in keys]
-
-
-def read_lasting_items(connection: AdminConnection, database: int) -> list[tuple[bytes, bytes]]:
-    """Return each item of the keys that never expire, such as ``(b"states", b"a done")`` for a field of a hash."""
-    _, items = connection.pipeline(["SELECT", database], ["EVAL", _READ_ITEMS, 0])
-    return [(key, item) for key, item in items]
 
 
 def restore_commands(snapshot: RedisSnapshot, main_database: int) -> list[Sequence[object]]:

@@ -10,6 +10,7 @@ from random import Random
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
+from fencepost.drivers.resp import RedisCommand
 from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
@@ -27,16 +28,13 @@ from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRe
 from fencepost.storage.redis.faults import connection_faults
 from fencepost.storage.redis.interceptor import RedisInterceptor, WatchedServer
 from fencepost.storage.redis.own_server import OwnRedisServer
-from fencepost.storage.redis.snapshots import (
-    NEVER,
-    RedisSnapshot,
-    part_of,
-    read_lasting_items,
-    read_snapshot,
-    restore_commands,
-)
+from fencepost.storage.redis.responses import has_timed_out
+from fencepost.storage.redis.rows import read_rows
+from fencepost.storage.redis.snapshots import RedisSnapshot, part_of, read_snapshot, restore_commands
+from fencepost.storage.redis.timeouts import timeout_s_of
 from fencepost.storage.redis.traffic import TrafficMeter
 from fencepost.storage.resources import Resources
+from fencepost.storage.rows import Rows
 from fencepost.storage.sqlite.backend import scheduled_sqlite
 from fencepost.storage.time.faketime import Faketime, provide_libfaketime
 
@@ -118,11 +116,7 @@ class Redis(ServerStorage[RedisSnapshot]):
         server = self._server
         self._clock_sync.prepare()  # or the snapshot's time could be earlier than one that is stored in its keys
         self._clock_sync.sync()
-        other_databases = []
-        if self.is_ours:
-            keyspace = server.admin.execute("INFO", "keyspace")
-            other_databases = [int(number) for number in re.findall(rb"db([1-9]\d*):", keyspace)]
-        return read_snapshot(server.admin, int(server.url.database), other_databases)
+        return read_snapshot(server.admin, int(server.url.database), self._other_databases())
 
     def restore(self, directory: Path, snapshot: RedisSnapshot | None, *, in_use: bool = False) -> None:
         """Flush the keys, and write those of the snapshot. Connections may stay open."""
@@ -160,19 +154,11 @@ class Redis(ServerStorage[RedisSnapshot]):
         """Return the snapshot unchanged: a counter in Redis is ordinary data."""
         return snapshot
 
-    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
-        """Return each key as a table, with a row for its dump. A key that lasts also has one for each item of text."""
-        rows = set()
-        for keys in self.snapshot(directory).values():
-            for key in keys:
-                # The checks of workers look for words that are stored only while a job is unfinished. A key that
-                # expires is never such a leftover, so it gets no word. The leading 0 keeps the dump from counting as
-                # a word.
-                word = "data" if key.expires_at_ms == NEVER else ""
-                rows.add((key.name.decode("latin1"), f"{word} 0{key.dump.hex()}"))
-        for name, item in read_lasting_items(self._server.admin, int(self._server.url.database)):
-            with contextlib.suppress(UnicodeDecodeError):
-                rows.add((name.decode("latin1"), item.decode()))
+    def committed_rows(self, directory: Path) -> Rows:
+        """Return each key as a table."""
+        rows = Rows()
+        for database in (int(self._server.url.database), *self._other_databases()):
+            rows += read_rows(self._server.admin, database)
         return rows
 
     def keep_imported(self, directory: Path) -> None:
@@ -314,6 +300,13 @@ class Redis(ServerStorage[RedisSnapshot]):
             raise RuntimeError("the storage has no server before its first restore")
         return self._acquired
 
+    def _other_databases(self) -> list[int]:
+        """Return the databases with keys, apart from the one in the URL. Those of the user's server are not ours."""
+        if not self.is_ours:
+            return []
+        keyspace = self._server.admin.execute("INFO", "keyspace")
+        return [int(number) for number in re.findall(rb"db([1-9]\d*):", keyspace)]
+
     def _acquire(self, directory: Path) -> None:
         server: OwnRedisServer | BorrowedDatabase
         if self._external_server is None:
@@ -324,9 +317,16 @@ class Redis(ServerStorage[RedisSnapshot]):
         self._acquired = server
         self._clock_sync = ClockSync(server.url, self._instruments.clock, server.clock)
         self._interceptor.server = WatchedServer(
-            server.url.endpoint, server.confine, self._clock_sync.prepare, self._clock_sync.sending
+            server.url.endpoint, server.confine, self._clock_sync.prepare, self._clock_sync.sending, self._pass_timeout
         )
         guard.use(server.url, owns_server=self.is_ours)
+
+    def _pass_timeout(self, connection: socket.socket, commands: list[RedisCommand]) -> None:
+        """If a command has blocked in vain, let the timeout that was shortened pass, as if the call had slept."""
+        timeout_s = timeout_s_of(commands[-1])
+        can_skip = self._instruments.clock.skips_sleeps and self._server.clock is not None
+        if timeout_s > 0 and can_skip and has_timed_out(connection):
+            time.sleep(timeout_s)
 
     def _start_server(self, directory: Path) -> OwnRedisServer:
         if self._libfaketime is None:

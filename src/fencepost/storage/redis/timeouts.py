@@ -29,6 +29,16 @@ def with_short_timeouts(packet: bytes) -> bytes:
     return encode_commands(*commands)
 
 
+def timeout_s_of(command: RedisCommand) -> float:
+    """Return the timeout of a blocking command, or 0 if there is none."""
+    index = timeout_index(command)
+    try:
+        timeout = 0 if index is None else float(command[index])
+    except ValueError:  # the server would reject it
+        return 0
+    return timeout / 1000 if command[0].upper() in STREAM_READS else timeout
+
+
 def timeout_index(command: RedisCommand) -> int | None:
     """Return which word of a blocking command is its timeout, or None for any other command."""
     name = command[0].upper()

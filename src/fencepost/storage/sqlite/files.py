@@ -12,6 +12,8 @@ from io import FileIO
 from pathlib import Path
 
 from fencepost.base.host.files import open_locked
+from fencepost.storage.rows import Rows, StoredRow, Value, value_of
+from fencepost.storage.sql.quoting import identifier
 from fencepost.storage.sqlite.interceptor import connect_unwatched
 
 MAGIC = b"SQLite format 3"
@@ -19,8 +21,9 @@ FORMAT_VERSIONS = slice(18, 20)  # for writing and for reading; they tell a writ
 CHANGE_COUNTER = slice(24, 28)  # a connection drops its page cache when this changes
 VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
 ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
+COMPANION = re.compile(r"-(journal|wal|shm)$")
+"""The end of the name of a file that belongs to a database."""
 
-_DUMPED_ROW = re.compile(r'^INSERT INTO "(.+?)" VALUES(.*)', re.MULTILINE)
 _PRIMARY_CODE = 0xFF  # the other bits of an extended result code refine this one
 
 
@@ -88,14 +91,24 @@ def _holds_whole_state(path: str) -> bool:
     return file_count == 1
 
 
-def read_rows(path: Path) -> set[tuple[str, str]]:
-    """Return the rows of a database file as (table, text), or an empty set if SQLite cannot read it."""
-    try:
-        with contextlib.closing(connect_unwatched(path)) as connection:
-            statements = "\n".join(connection.iterdump())
-    except sqlite3.DatabaseError:
-        return set()
-    return set(_DUMPED_ROW.findall(statements))
+def read_rows(path: Path) -> Rows:
+    """Return the rows of a database file. There are none if SQLite cannot read it."""
+    rows = Rows()
+    with contextlib.suppress(sqlite3.DatabaseError), contextlib.closing(connect_unwatched(path)) as connection:
+        connection.text_factory = value_of
+        for (table,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+            # A virtual table or a generated column may need an extension or a function of the code under test.
+            with contextlib.suppress(sqlite3.OperationalError):
+                cursor = connection.execute(f"SELECT * FROM {identifier(table)}")  # noqa: S608 - it is quoted
+                columns = [description[0] for description in cursor.description]
+                rows.update(StoredRow(table, tuple(zip(columns, map(_cell, row), strict=True))) for row in cursor)
+    return rows
+
+
+def _cell(value: object) -> Value:
+    if isinstance(value, bytes):
+        return value_of(value)
+    return "NULL" if value is None else str(value)
 
 
 class IntegrityChecker:

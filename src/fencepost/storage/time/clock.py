@@ -214,6 +214,11 @@ class VirtualClock(Interceptor):
         sleeper = Sleeper(longest_s=longest_s, is_operation=is_operation, on_endless_wait=on_endless_wait)
         return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None)
 
+    @property
+    def skips_sleeps(self) -> bool:
+        """Whether this thread is within ``skipping_sleeps``."""
+        return self._thread.sleeper is not None
+
     def keeping_sleeps(self) -> AbstractContextManager[None]:
         """Run a call within the context whose sleeps are real. Other calls do not skip their wait for it."""
         return _InCall(self._calls, self._thread, sleeper=None)
