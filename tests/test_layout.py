@@ -60,7 +60,6 @@ MAY_SET_ATTRIBUTES = {
     "fencepost.base.declarations": {"setattr"},  # marks a decorated function
     "fencepost.base.pytest_private": {"setattr"},  # copies the id of a test
     "fencepost.gate.exercises.exercise": {"setattr"},  # gives a check file its solution
-    "fencepost.gate.target.environment": {"guard.import_storage"},  # our own object
     "fencepost.gate.target.module_state": {"setattr"},  # restores variables
     "fencepost.web.adapters.orms.django": {"setattr"},  # changes settings
     "fencepost.web.adapters.orms.sqlalchemy_instances": {"setattr"},  # restores unsaved changes

@@ -27,8 +27,7 @@ class RecordingDeployment(Deployment):
     def __init__(self, launcher: Launcher, **options: Any) -> None:
         super().__init__(launcher, **options)
         self.history = HistoryFile(launcher.directory)
-        self.usual_observer: Callable[[ReachedFailpoint], None] | None = None
-        """Observes each wait that has no observer of its own."""
+        self._usual_observer: Callable[[ReachedFailpoint], None] | None = None
         self._running: list[psutil.Popen] = []
         self._has_signaled = False
         self._has_killed_orphans = False
@@ -74,9 +73,14 @@ class RecordingDeployment(Deployment):
         until: Callable[[], bool] | None = None,
         observer: Callable[[ReachedFailpoint], None] | None = None,
     ) -> bool:
-        in_time = super().wait(timeout_s, until, observer or self.usual_observer)
+        in_time = super().wait(timeout_s, until, observer or self._usual_observer)
         self._record_exits()
         return in_time
+
+    def observe(self, observer: Callable[[ReachedFailpoint], None]) -> None:
+        """Report all statements from now on, and call this in each wait that has no observer of its own."""
+        self.board.reports_statements = True
+        self._usual_observer = observer
 
     def index_of(self, worker: psutil.Popen) -> int:
         """Return the number by which the history refers to this worker."""

@@ -40,8 +40,7 @@ def sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retrie
     with start_run(target, directory, [retries.job], Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
         deployment = run.deployment
         run.fail(replace(retries.failing(1), fate=Fate.RETRY))
-        deployment.board.reports_statements = True
-        deployment.usual_observer = lambda _failpoint: seen.update(facts_in(target.rows()))
+        deployment.observe(lambda _failpoint: seen.update(facts_in(target.rows())))
         deployment.start_successor(delay_s=0)
         run.wait_for_retry()
         if wait_for_recovery(run):
