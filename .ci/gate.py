@@ -153,10 +153,10 @@ def harness_targets(options: GateOptions) -> list[Target]:
     targets = []
     for target in selected_targets(options.worker, options.client):
         try:
-            storage = Source(target.file).storage
+            storages = Source(target.file).storages
         except ConfigError:
             return []  # the engine fails, and reports that the file is missing or does not compile
-        if storage is FILES:
+        if storages == [FILES]:
             targets.append(target)
         else:
             print(f"note: {target.file.name} uses a database server, so only the engine checks it", flush=True)
