@@ -108,6 +108,18 @@ def worker():
         time.sleep(0.05)
 """
 
+LEASING_WORKER_THAT_WAITS = """
+def worker():  # it exits if a job raises
+    con = connect()
+    first = "(SELECT min(id) FROM jobs WHERE status = 'new' OR status < datetime('now'))"
+    take = f"UPDATE jobs SET status = datetime('now', '+9 minutes') WHERE id = {first} RETURNING id, name"
+    while True:
+        for id, name in con.execute(take).fetchall():
+            did(name)
+            finish(con, id)
+        time.sleep(0.05)
+"""
+
 TWO_SERVERS = """
 import os, time, psycopg, redis
 from fencepost import did
@@ -204,6 +216,12 @@ def test_the_reproducer_of_a_worker_with_two_servers_shows_the_bug(tmp_path):
             "held_up[the start of job a #1]",
             "no other worker took over the job of a paused one",
             id="no takeover",
+        ),
+        pytest.param(
+            SQLITE_QUEUE + 'connect().execute("CREATE TABLE created_by_the_import (id)")' + LEASING_WORKER_THAT_WAITS,
+            "held_up[the start of job a #1]",
+            "could not learn how a success is stored after a takeover",
+            id="no sample of a takeover",
         ),
         pytest.param(IN_FILES, "held_up[did a #1]", "no stored result tells", id="no result"),
         pytest.param(

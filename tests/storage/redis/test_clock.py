@@ -112,6 +112,14 @@ def test_the_timeout_of_a_blocking_command_passes_if_it_expires(has_item, instru
     assert (time.time() - START, client.exists("lock")) == ((0, 1) if has_item else (4, 0))
 
 
+def test_the_empty_response_of_another_command_is_no_timeout(instruments, resources, directory):
+    resources.enter_context(instruments.clock.installed())
+    _, client = start_storage(instruments, resources, directory)
+    with instruments.clock.skipping_sleeps(longest_s=0):
+        client.pipeline(transaction=False).get("missing").blpop("free", 4).execute()
+    assert time.time() == START
+
+
 def test_the_next_command_sees_a_wait_of_one_second(instruments, resources, directory):
     _, client = start_storage(instruments, resources, directory)
     for _ in range(200):

@@ -84,6 +84,13 @@ def no_takeover(check_file: Path, *, can_set_clock: bool) -> str:
     )
 
 
+def no_sample_of_takeover(check_file: Path) -> str:
+    return (
+        f"{check_file.name}: Fencepost could not learn how a success is stored after a takeover,"
+        " so it did not check whether a stale worker prevents one"
+    )
+
+
 def no_result(check_file: Path) -> str:
     return (
         f"{check_file.name}: no stored result tells a job that has succeeded from one that has failed,"

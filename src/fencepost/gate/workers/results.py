@@ -17,11 +17,11 @@ No name of a table, a column or a job is used, and a run that adds to a log only
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.gate.workers.facts import Fact, Facts, Field, facts_in
+from fencepost.gate.workers.facts import NO_WORDS, Fact, Facts, Field, facts_in
 from fencepost.storage.rows import Rows
 
 REPEATS = 2  # once for each job of a sample
-NOT_TELLING = ("", "*", "NULL")
+UNINFORMATIVE_VALUES = ("", NO_WORDS, "NULL")  # a message shows these only if nothing else has changed
 
 
 class Sample(NamedTuple):
@@ -55,7 +55,8 @@ class Results:
     def shows_success(self, rows: Rows, *, was_taken_away: bool = False) -> bool:
         """Return whether the only job of a run is stored as it is after a success.
 
-        A dead letter in a table of its own may as well be a log of errors, unless the job ``was_taken_away`` with it.
+        A failure that is stored in a table of its own may be a dead letter, or only a line in a log of errors. It
+        counts as a dead letter if the job ``was_taken_away`` from its successor by the stale worker.
         """
         facts = facts_in(rows)
         dead_tables = {fact.field.table for fact in facts if self._shows_failure(fact)}
@@ -66,19 +67,19 @@ class Results:
         return any(map(self._shows_failure, facts_in(rows)))
 
     def is_replaced(self, before: Rows, after: Rows) -> bool:
-        """Return whether a success has given way to something else. One that is only deleted may be cleaned up."""
+        """Return whether a stored success was replaced. A mere deletion does not count, since it may be a cleanup."""
         old, new = facts_in(before), facts_in(after)
         lost = {fact.field for fact in old - new if fact in self.success}
         return bool(lost) and (any(fact.field in lost for fact in new - old) or self.shows_dead_letter(after - before))
 
     def change(self, before: Rows, after: Rows) -> Change | None:
-        """Return the most telling change of a result, such as that from one word to another."""
+        """Return one change of a result, for a message. A short word such as a status is preferred to other values."""
         old = {fact.field: fact.value for fact in facts_in(before) - facts_in(after)}
         new = {fact.field: fact.value for fact in facts_in(after) - facts_in(before)}
 
         def rank(field: Field) -> tuple[object, ...]:
             values = [old.get(field, ""), new.get(field, "")]
-            return sum(value in NOT_TELLING for value in values), field.is_exact, len("".join(values)), field
+            return sum(value in UNINFORMATIVE_VALUES for value in values), field.is_exact, len("".join(values)), field
 
         fields = ({fact.field for fact in self.success} | self.failure_fields) & {*old, *new}
         field = min((field for field in fields if field.name), key=rank, default=None)

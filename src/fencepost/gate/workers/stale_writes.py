@@ -103,9 +103,13 @@ class Takeover:
         deployment = run.deployment
         rows_at_pause = run.target.rows()
         successor = await_successor(run, stale)
-        if successor is None or run.traits.results.held is None:  # then no sample shows what to expect
-            for worker in filter(None, (stale, successor)):
-                wake_worker(deployment, worker)
+        if successor is None:
+            wake_worker(deployment, stale)
+            return None
+        if run.traits.results.held is None:
+            post(Topic.UNCHECKED, messages.no_sample_of_takeover(run.target.path))
+            wake_worker(deployment, stale)
+            wake_worker(deployment, successor)
             return None
 
         held = run.target.rows()
@@ -168,6 +172,6 @@ class Takeover:
 
         run.deployment.board.reports_statements = True
         wake_worker(run.deployment, worker)
-        # The sample has had ``settle_s``, and a result that is only a little later than there is not dropped.
+        # Wait longer than the sample of a takeover did, so that a result that is merely late does not count as dropped.
         run.deployment.wait(run.traits.settle_s + run.traits.quiet_s, is_decided, note)
         run.deployment.board.reports_statements = False

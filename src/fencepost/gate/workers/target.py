@@ -57,7 +57,7 @@ class WorkerTarget:
 
     def shift_clock(self, seconds: float) -> bool:
         """Set the clocks of all servers this far ahead of the real time. Return False if one cannot be set."""
-        results = [storage.shift_clock(seconds) for storage in self._storages]
+        results = [storage.shift_clock(seconds) for storage in self._storages]  # set all, even if one fails
         return all(results)
 
     def rows(self) -> Rows:

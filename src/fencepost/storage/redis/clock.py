@@ -140,6 +140,7 @@ class ClockSync:
     def _require_no_readings(self, commands: Sequence[RedisCommand]) -> None:
         """Raise ``ConfigError`` if time was skipped, and the commands may ask the server how much has passed."""
         if any(map(_may_measure_time, commands)):
+            # Remember such a script, because EVALSHA can later run it without showing its source.
             self._has_script_with_time[0] |= any(map(_has_source, commands))
         elif not self._reads_time(commands):
             return

@@ -40,7 +40,7 @@ def execute_packet(connection: socket.socket, packet: bytes, count: int | None, 
 def has_timed_out(connection: socket.socket) -> bool:
     """Wait for the response to a blocking command with a short timeout, and return whether it is empty."""
     _poll(connection, BLOCKED_MS)
-    return _peek(connection).endswith(NULL)
+    return _peek(connection) in NULL
 
 
 def _wait_until_executed(connection: socket.socket, size: int, admin: AdminConnection) -> None:

@@ -9,6 +9,7 @@ from fencepost.storage.rows import Rows, StoredRow, value_of
 _Cells = list[tuple[bytes, bytes]]
 
 # This is a script so that all keys are read at one moment. The key of a module has only its dump.
+# XPENDING requires a count, so it gets one that no check reaches.
 _READ_KEYS = """local commands = {
     string = {'MGET'}, list = {'LRANGE', 0, -1}, set = {'SMEMBERS'}, hash = {'HGETALL'},
     zset = {'ZRANGE', 0, -1, 'WITHSCORES'}, stream = {'XRANGE', '-', '+'},

@@ -323,7 +323,8 @@ class Redis(ServerStorage[RedisSnapshot]):
 
     def _pass_timeout(self, connection: socket.socket, commands: list[RedisCommand]) -> None:
         """If a command has blocked in vain, let the timeout that was shortened pass, as if the call had slept."""
-        timeout_s = timeout_s_of(commands[-1])
+        # In a pipeline, an empty response may belong to another command.
+        timeout_s = timeout_s_of(commands[0]) if len(commands) == 1 else 0
         can_skip = self._instruments.clock.skips_sleeps and self._server.clock is not None
         if timeout_s > 0 and can_skip and has_timed_out(connection):
             time.sleep(timeout_s)
