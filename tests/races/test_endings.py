@@ -23,7 +23,7 @@ from fencepost.schedules.search import Coverage
 @pytest.mark.parametrize("is_exhausted", [True, False])
 def test_only_an_exhausted_search_without_gaps_is_complete(is_exhausted, gap):
     gaps = {gap: Action(0, Request("SELECT 1"))} if gap else {}
-    report = Report.of(Coverage(2, complete=is_exhausted, gaps=gaps), refusals={}, masked=[], warnings=[])
+    report = Report.of(Coverage(2, is_exhausted=is_exhausted, gaps=gaps), refusals={}, masked=[], warnings=[])
     assert report.complete == (is_exhausted and gap is None)
     assert bool(report.warnings) != report.complete
     assert str(report).startswith("complete" if report.complete else "not complete")

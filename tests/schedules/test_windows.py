@@ -138,18 +138,15 @@ def test_both_actors_get_past_a_lock_that_is_read_and_then_set(memory):
 def test_a_search_is_the_same_if_it_recalls_what_has_run(memory):
     saved = 0
     for seed in range(60):
-        recall = Recall()
         executed = []
         with memory.running(*random_program(memory, seed)) as run:
 
-            def run_once(choose, recall=recall, executed=executed, run=run):
-                if known := recall.find(choose):
-                    return known
+            def run_and_note(choose, executed=executed, run=run):
                 execution = run(choose)
                 executed.append(execution.schedule)
-                recall.add(execution)
                 return execution
 
+            run_once = Recall().around(run_and_note)
             independence = Independence()
             list(Search(run, independence, budget=8))  # now it knows which values are stable
             expected = [execution.schedule for execution in Search(run, independence, budget=8)]

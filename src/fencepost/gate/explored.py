@@ -1,8 +1,12 @@
 """How far the schedules of concurrent calls were explored. Checks report it, and the table sums it up."""
 
+import hashlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Self
+
+from fencepost.schedules.executions import Execution
+from fencepost.schedules.search import Coverage
 
 Workload = tuple[tuple[str, ...], ...]
 """For each actor, the operations that it calls. The actors are sorted, so that their order makes no difference."""
@@ -21,6 +25,16 @@ class ExploredRace:
     """Unless complete: all schedules with at most this many preemptions were explored. None if there is no bound."""
     polled: bool = False
     """Whether a loop was taken for a wait, so that its further rounds were not interleaved."""
+
+    def add(self, execution: Execution) -> None:
+        self.schedules += 1
+        self.polled |= bool(execution.polled)
+
+    def claim(self, coverage: Coverage) -> None:
+        """Add what a search has shown. An earlier search that gave less to the reduction may have a higher bound."""
+        bounds = [bound for bound in (self.preemption_bound, coverage.preemption_bound) if bound is not None]
+        self.is_complete = coverage.complete
+        self.preemption_bound = None if coverage.complete or coverage.gaps else max(bounds, default=None)
 
     @classmethod
     def from_json(cls, data: dict[str, Any]) -> Self:
@@ -61,6 +75,11 @@ class ExploredGroup:
     @property
     def polled(self) -> bool:
         return any(race.polled for race in self.races)
+
+
+def digest_of(prefix: object, call: object) -> str:
+    """Return a short text that identifies a scenario in any process."""
+    return hashlib.blake2b(repr((prefix, call)).encode(), digest_size=8).hexdigest()
 
 
 def by_workload(races: Iterable[ExploredRace]) -> dict[Workload, ExploredGroup]:

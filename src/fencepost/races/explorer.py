@@ -18,13 +18,11 @@ from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Re
 from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
-from fencepost.schedules.search import Coverage, Search, simplest
+from fencepost.schedules.search import Coverage, Search, simplest, with_restarts
 from fencepost.schedules.strategies import Chooser, replay
 from fencepost.storage.database import Database
 
 DEFAULT_BUDGET = 2_000
-MAX_RESTARTS = 2
-"""A branch that only a race reaches, such as a retry, may fill a cache. The search then diverges once."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,15 +76,14 @@ class _Explorer:
             if failure := self._confirmed(observation):
                 return self._explain(failure)
 
-        restarts = 0
-        while True:
-            try:
-                return self._search([] if restarts else serial, list(calibration.warnings()))
-            except Diverged as error:
-                if restarts == MAX_RESTARTS:
-                    raise not_repeated(error, self._executor.latest.execution) from None
-            restarts += 1
+        def start_over() -> None:
+            serial.clear()
             calibration.require_steady()
+
+        try:
+            return with_restarts(lambda: self._search(serial, list(calibration.warnings())), start_over)
+        except Diverged as error:
+            raise not_repeated(error, self._executor.latest.execution) from None
 
     def check_retry(self) -> Report | Failure:
         """There is only one schedule. The first actor is meant to fail, so it may raise."""
@@ -97,7 +94,7 @@ class _Explorer:
             return self._explain(failure)
         if not any(has_statements(observation, actor) for actor in order):
             raise Inconclusive(f"the actor never reached the database, even in its retry: {CONNECTION_HELP}")
-        return Report.of(Coverage(schedules=1, complete=True), refusals={}, masked=[], warnings=[])
+        return Report.of(Coverage(schedules=1, is_exhausted=True), refusals={}, masked=[], warnings=[])
 
     def _search(self, known: Sequence[Observation], warnings: Sequence[str]) -> Report | Failure:
         """The schedules of the ``known`` observations count, but do not run again."""

@@ -63,12 +63,11 @@ class Report:
     def of(
         cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warnings: Sequence[str]
     ) -> Self:
-        is_complete = coverage.complete and not coverage.gaps
-        if not is_complete:
+        if not coverage.complete:
             warnings = [_incomplete(coverage), *warnings]
         return cls(
             schedules=coverage.schedules,
-            complete=is_complete,
+            complete=coverage.complete,
             preemption_bound=coverage.preemption_bound,
             refusals=dict(refusals),
             masked=tuple(map(one_line, masked)),
@@ -92,7 +91,7 @@ def _incomplete(coverage: Coverage) -> str:
     text = f"not complete: no race in {counted(coverage.schedules, 'schedule')}"
     if coverage.preemption_bound is not None:
         text += f", which cover all with up to {counted(coverage.preemption_bound, 'preemption')}"
-    if not coverage.complete:
+    if not coverage.is_exhausted:
         text += " (raise budget= or max_preemptions= to explore more)"
     gaps = [_describe_gap(gap, coverage.gaps[gap]) for gap in Gap if gap in coverage.gaps]
     return f"{text}, but {', and '.join(gaps)}" if gaps else text

@@ -4,7 +4,7 @@ from collections import deque
 from dataclasses import replace
 
 from fencepost.schedules.executions import Execution
-from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.strategies import Chooser, Run
 
 MAX_REMEMBERED = 128
 """Bounds the memory of a search with a large budget. A schedule that was forgotten just runs again."""
@@ -18,6 +18,18 @@ class Recall:
 
     def add(self, execution: Execution) -> None:
         self._known.append(_recalled(execution))
+
+    def around(self, run: Run) -> Run:
+        """Return a ``Run`` that calls ``run`` only for a new schedule, and remembers that one."""
+
+        def recall_or_run(choose: Chooser) -> Execution:
+            if known := self.find(choose):
+                return known
+            execution = run(choose)
+            self.add(execution)
+            return execution
+
+        return recall_or_run
 
     def find(self, choose: Chooser) -> Execution | None:
         """Return the execution to which a chooser leads, if that is known. If not, it must choose the same again."""

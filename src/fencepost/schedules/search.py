@@ -4,30 +4,50 @@ import contextlib
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
+from typing import TypeVar
 
 from fencepost.schedules.bounding import PreemptionBounding
 from fencepost.schedules.dpor import Dpor
-from fencepost.schedules.executions import Action, Execution, Gap, HiddenWait, Request, Step
+from fencepost.schedules.executions import Action, Diverged, Execution, Gap, HiddenWait, Request, Step
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
 
 SHRINK_BUDGET = 300
 """The failure is known by then, so a simpler schedule is not worth more executions than this."""
+MAX_RESTARTS = 2
+"""A branch that only a race reaches, such as a retry, may fill a cache. The search then diverges once."""
+
+ResultT = TypeVar("ResultT")
 
 
 @dataclass
 class Coverage:
-    """What a search has shown so far."""
+    """What a search has shown so far. Reports may claim only ``complete`` and ``preemption_bound``."""
 
     schedules: int = 0
-    complete: bool = False
-    """Whether every possible schedule is equivalent to one that was explored."""
-    preemption_bound: int | None = None
-    """If not ``complete``: that still holds for the schedules with up to this many preemptions."""
+    is_exhausted: bool = False
+    """Whether every schedule is equivalent to one that was explored."""
+    exhausted_bound: int | None = None
+    """If not ``is_exhausted``: that still holds for the schedules with up to this many preemptions."""
     polled: Request | None = None
     """A request that an actor repeated in a loop. Both claims assume that such loops do nothing but wait."""
     gaps: dict[Gap, Action] = field(default_factory=dict)
-    """Both claims are about schedules, and so say nothing about these."""
+    """The reasons why some interleavings have no schedule. With one of these, there is no claim."""
+
+    @property
+    def complete(self) -> bool:
+        """Whether every possible interleaving is equivalent to one that was explored."""
+        return self.is_exhausted and not self.gaps
+
+    @property
+    def preemption_bound(self) -> int | None:
+        """If not ``complete``: that still holds for the interleavings with up to this many preemptions."""
+        return None if self.gaps else self.exhausted_bound
+
+    def add(self, execution: Execution) -> None:
+        self.schedules += 1
+        self.polled = self.polled or execution.polled
+        self.gaps = execution.gaps | self.gaps
 
 
 @dataclass
@@ -64,7 +84,7 @@ class Search:
         run = learning(self.run, self.independence)
         dpor = Dpor(_without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
         if (yield from self._take(dpor, self.reduction_budget or (self.budget + 1) // 2)):
-            self.coverage.complete = True
+            self.coverage.is_exhausted = True
             return
 
         is_symmetric = self.each_alone is not None
@@ -72,19 +92,29 @@ class Search:
         try:
             yield from self._take(bounding, self.budget)
         finally:  # the caller may stop early
-            self.coverage.complete = bounding.is_complete
-            self.coverage.preemption_bound = None if bounding.is_complete else bounding.completed_bound
+            self.coverage.is_exhausted = bounding.is_complete
+            self.coverage.exhausted_bound = None if bounding.is_complete else bounding.completed_bound
 
     def _take(self, executions: Iterable[Execution], limit: int) -> Generator[Execution, None, bool]:
         """Yield executions until the search has had this many. Return whether none is left."""
         for execution in executions:
-            self.coverage.schedules += 1
-            self.coverage.polled = self.coverage.polled or execution.polled
-            self.coverage.gaps = execution.gaps | self.coverage.gaps
+            self.coverage.add(execution)
             yield execution
             if self.coverage.schedules >= limit:
                 return False
         return True
+
+
+def with_restarts(search: Callable[[], ResultT], start_over: Callable[[], None]) -> ResultT:
+    """Return the result of a search, which starts over if the actors do not repeat themselves.
+
+    ``start_over`` must drop what is known of earlier executions. Raise ``Diverged`` if the last attempt diverges too.
+    """
+    for _ in range(MAX_RESTARTS):
+        with contextlib.suppress(Diverged):
+            return search()
+        start_over()
+    return search()
 
 
 def learning(run: Run, independence: Independence) -> Run:

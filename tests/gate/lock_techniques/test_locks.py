@@ -3,8 +3,9 @@
 import pytest
 
 from fencepost.base.errors import ConfigError
+from fencepost.gate.report.keys import key_of
 from fencepost.gate.results import Reproduction
-from fencepost.gate.runner import Check, Status
+from fencepost.gate.runner import Check, RunSettings, Status
 from tests.check_files import run_check, run_checks, write_check_file
 from tests.gate.lock_techniques import systems
 
@@ -121,3 +122,17 @@ def test_the_user_is_warned_of_what_a_lock_leaves_unchecked(tmp_path, capfd):
     warnings = capfd.readouterr().err
     assert "enter() and leave() hold a lock in the handle, so most techniques skip" in warnings
     assert "so the calls of EFFECTS are not checked" in warnings
+
+
+@pytest.mark.slow
+def test_the_search_for_races_goes_past_an_accepted_one_and_says_how_far(tmp_path):
+    path = write_check_file(tmp_path, systems.CHECK_THEN_CREATE)
+    races = check("interleave enter")
+    first = run_check(path, races)
+    assert first.stopped_at_finding
+
+    key = key_of(first.finding.diagnostic, races, tmp_path)
+    again = run_check(path, races, RunSettings(accepted=[key], project=str(tmp_path)))
+    assert again.message == first.message
+    assert not again.stopped_at_finding
+    assert {race.workload for race in again.explored if race.is_complete} >= {(("enter",), ("enter",))}

@@ -10,6 +10,7 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.process_host import PipeLink, ProcessHost
+from fencepost.gate.explored import ExploredRace, digest_of
 from fencepost.gate.lock_techniques.scripts import Start, calls_in, model_of, probes, starts, wait_of
 from fencepost.gate.lock_techniques.trials import scenarios, trial_after, with_fewest_probes
 from fencepost.gate.reproducer.turns import turns_of
@@ -27,8 +28,9 @@ from fencepost.model.clients import ClientCall, Script
 from fencepost.schedules.actor import Actor, Backend
 from fencepost.schedules.executions import Execution, Inconclusive
 from fencepost.schedules.footprints import OPAQUE
+from fencepost.schedules.recall import Recall
 from fencepost.schedules.scheduler import Scheduler
-from fencepost.schedules.search import Search
+from fencepost.schedules.search import Search, with_restarts
 from fencepost.schedules.strategies import Chooser, replay
 
 RACERS = (FIRST_CLIENT, SECOND_CLIENT)
@@ -85,29 +87,51 @@ class _Explorer:
         self._context = context
         self._race = race
         self._probes = probes(model_of(context.target), RACERS)
-        self._latest = Execution()
+        self._latest: Execution | None = None
+        """The execution of the latest trial, if that has got so far."""
+        operations = [tuple(call.function for call in calls) for calls in [(race.call,), race.rivals]]
+        self._explored = ExploredRace(
+            workload=tuple(sorted(operations)), scenario=digest_of(race.start.script, race.call)
+        )
 
     def explore(self) -> None:
-        context = self._context
-        search = Search(
-            partial(self._run, probes=self._probes), new_independence(), budget=budget(context, SCHEDULES_PER_SEQUENCE)
-        )
         try:
-            for execution in search:
+            with_restarts(self._search, start_over=lambda: None)
+        except Violation as violation:
+            raise self._with_fewest_probes(violation) from None
+        self._context.coverage.explored.append(self._explored)
+
+    def _search(self) -> None:
+        context = self._context
+        run = Recall().around(self._run_past_accepted)
+        search = Search(run, new_independence(), budget=budget(context, SCHEDULES_PER_SEQUENCE))
+        for execution in search:
+            if not execution.is_recalled:
                 # A call that only closes a file cannot be paused, but it still falls into the middle of its rival.
                 was_paused = actor_logs(execution)[0].failpoints > 0
                 context.count_fault(self._race.call, SCHEDULES, during_call=was_paused)
+                self._explored.add(execution)
+        self._explored.claim(search.coverage)
+
+    def _with_fewest_probes(self, violation: Violation) -> Violation:
+        schedule = self._latest.schedule if self._latest else ()
+        with contextlib.suppress(Inconclusive):
+            return with_fewest_probes(lambda fewer: self._run(replay(schedule), fewer), self._probes, violation)
+        return violation
+
+    def _run_past_accepted(self, choose: Chooser) -> Execution:
+        """An accepted violation counts as a pass, so that the search does not end at it."""
+        try:
+            return self._run(choose, self._probes)
         except Violation as violation:
-            schedule = self._latest.schedule
-            with contextlib.suppress(Inconclusive):
-                violation = with_fewest_probes(
-                    lambda fewer: self._run(replay(schedule), fewer), self._probes, violation
-                )
-            raise violation from None
+            if self._latest is None or not self._context.pass_over(violation):
+                raise
+            return self._latest
 
     def _run(self, choose: Chooser, probes: Script) -> Execution:
         session = self._context.session
         race = self._race
+        self._latest = None
         with trial_after(session, race.start.script) as trial:
             hosts = []
             for client, calls in zip(RACERS, [(race.call,), race.rivals], strict=True):

@@ -95,28 +95,26 @@ class RequestRace:
         self._independence = Independence()
         self._oracle = SerialOracle(testbed.normalizer, self._observe_serially, tolerated=())
         self._recall = Recall()
-        self._schedules = 0
-        """How many schedules have run, apart from the serial orders."""
+        self._coverage = Coverage()
+        """Of the schedules that have really run, apart from the serial orders."""
         self._confirmed_causes: set[Hashable] = set()
         self._covers_windows = False
-        self._coverage = Coverage()
         with self._executing():
             self.baseline = self._calibrate(alone)
-        self._has_polled = any(execution.polled for execution in self._serial_executions)
         self._executions = self._search()
 
     @property
     def exploration(self) -> Exploration:
+        coverage = self._coverage
         # A loop that was taken for polling may do more than wait, and the schedules in which it goes on were not run.
-        has_gaps = self._has_polled or bool(self._coverage.gaps)
-        coverage = Coverage() if has_gaps else self._coverage
+        has_polled = bool(coverage.polled) or any(execution.polled for execution in self._serial_executions)
         return Exploration(
             self.scenario,
-            runs=self._schedules + len(self._serial_executions),
-            is_complete=coverage.complete,
-            preemption_bound=coverage.preemption_bound,
-            covers_windows=self._covers_windows and not has_gaps,
-            has_polled=self._has_polled,
+            runs=coverage.schedules + len(self._serial_executions),
+            is_complete=coverage.complete and not has_polled,
+            preemption_bound=None if has_polled else coverage.preemption_bound,
+            covers_windows=self._covers_windows and not (coverage.gaps or has_polled),
+            has_polled=has_polled,
         )
 
     def explore(self, limit: int | None = None) -> list[HarmfulRace]:
@@ -190,24 +188,22 @@ class RequestRace:
         )
         # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
         each_alone = self.baseline.alone[0].execution if self._is_symmetric else None
-        search = Search(self._run, self._independence, budget=self._budget.total, each_alone=each_alone)
+        run = self._recall.around(self._run)
+        search = Search(run, self._independence, budget=self._budget.total, each_alone=each_alone)
         with contextlib.suppress(_BudgetUsed):
-            yield from through_windows(learning(self._run, self._independence), windows)
+            yield from through_windows(learning(run, self._independence), windows)
             self._covers_windows = True
             yield from search
-        self._coverage = replace(search.coverage, gaps=self._coverage.gaps)
+        self._coverage.is_exhausted = search.coverage.is_exhausted
+        self._coverage.exhausted_bound = search.coverage.exhausted_bound
+        self._coverage.gaps |= search.coverage.gaps  # those of the serial orders, which it has recalled
 
     def _run(self, choose: Chooser) -> Execution:
-        if known := self._recall.find(choose):
-            return known
-        if self._schedules >= (self._budget.systematic if self._covers_windows else self._budget.total):
+        if self._coverage.schedules >= (self._budget.systematic if self._covers_windows else self._budget.total):
             raise _BudgetUsed
         execution = self._executor.run(choose)
         self.testbed.remember(self._parts, self._executor.latest)
-        self._schedules += 1
-        self._coverage.gaps |= execution.gaps
-        self._has_polled |= execution.polled is not None
-        self._recall.add(execution)
+        self._coverage.add(execution)
         return execution
 
     def _find_suspects(self, suspects: dict[Hashable, HarmfulRace], limit: int | None) -> None:
@@ -220,7 +216,7 @@ class RequestRace:
                 known = suspects.setdefault(race.harm.cause, race)
                 if complexity(execution) < complexity(known.run.execution):
                     suspects[race.harm.cause] = race
-            if limit is not None and self._schedules >= limit:
+            if limit is not None and self._coverage.schedules >= limit:
                 return
         self.is_finished = True
 

@@ -26,7 +26,7 @@ from fencepost.schedules.executions import Diverged, Execution, Inconclusive, St
 from fencepost.schedules.footprints import Footprint, Space, conflict
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
-from fencepost.schedules.search import Search
+from fencepost.schedules.search import Search, with_restarts
 from fencepost.schedules.strategies import Chooser, Run, sampled
 
 STEPS_PER_SCHEDULE = 25  # typical for two transactions
@@ -139,23 +139,11 @@ class Explorer:
             steps = len(execution.steps)
 
     def _search(self, progress: _Progress, limits: Limits) -> None:
-        """Search, and start over once if the actors do not repeat themselves: a first call may fill a cache."""
-        with contextlib.suppress(Diverged):
-            self._search_once(progress, limits)
-            return
-        progress.start_over()
-        self._search_once(progress, limits)
+        with_restarts(partial(self._search_once, progress, limits), progress.start_over)
 
     def _search_once(self, progress: _Progress, limits: Limits) -> None:
         explored = progress.explored
-
-        def run(choose: Chooser) -> Execution:
-            if known := progress.recall.find(choose):
-                return known
-            execution = self._run(progress.trials, explored, choose)
-            progress.recall.add(execution)
-            return execution
-
+        run = progress.recall.around(partial(self._run, progress.trials, explored))
         if limits.plan:
             _run_all(islice(limits.plan(run), limits.schedules))
             return
@@ -168,12 +156,10 @@ class Explorer:
             reduction_budget=limits.reduced,
         )
         _run_all(search)
-        explored.is_complete = search.coverage.complete
-        # A search that gives more of its budget to the reduction may not get as far as the bound of an earlier one.
-        earlier = explored.preemption_bound if progress.independence.revision == revision else None
-        bounds = [bound for bound in (earlier, search.coverage.preemption_bound) if bound is not None]
-        explored.preemption_bound = None if explored.is_complete else max(bounds, default=None)
-        if not explored.is_complete:
+        if progress.independence.revision != revision:  # the earlier search may have skipped too much
+            explored.preemption_bound = None
+        explored.claim(search.coverage)
+        if not search.coverage.is_exhausted:
             self._unfinished.append(progress)
 
     def _run(self, trials: Trials, explored: ExploredRace, choose: Chooser) -> Execution:
@@ -192,8 +178,7 @@ class Explorer:
             count_schedule(context, trials.race.scenario.call, sum(len(other.operations) for other in others))
             if not explored.schedules:
                 context.coverage.explored.append(explored)
-            explored.schedules += 1
-            explored.polled |= bool(execution.polled)
+            explored.add(execution)
         return execution
 
     def _hosting_for(self, race: Race) -> Hosting:

@@ -1,6 +1,5 @@
 """Chooses the calls that race with the call of a scenario. The model tells which of them are likely to matter."""
 
-import hashlib
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -9,7 +8,7 @@ from random import Random
 from typing import NamedTuple
 
 from fencepost.gate.building_blocks.rivals import FIRST_RIVAL_TICKET, MAX_RIVALS, draw_rivals
-from fencepost.gate.explored import Workload
+from fencepost.gate.explored import Workload, digest_of
 from fencepost.model.base import WAIT, Call, Model, Ticket
 from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
@@ -24,8 +23,7 @@ Calls = tuple[Call, ...]
 
 
 def digest(scenario: Scenario) -> str:
-    """Return a short text that identifies a scenario in any process."""
-    return hashlib.blake2b(repr((scenario.prefix, scenario.call)).encode(), digest_size=8).hexdigest()
+    return digest_of(scenario.prefix, scenario.call)
 
 
 @dataclass(frozen=True)
