@@ -27,7 +27,7 @@ from fencepost.base.text import one_line, printable
 from fencepost.cli.options import GateOptions
 from fencepost.cli.parser import parse_command_line
 from fencepost.gate.report import verdict_json
-from fencepost.gate.report.files import create_results_directory
+from fencepost.gate.report.files import claim_results_directory
 from fencepost.gate.results import Verdict, random_seed
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES
@@ -125,7 +125,7 @@ def main(words: list[str]) -> int:
 
     report = None
     if plan.targets:
-        create_results_directory(Path(plan.options.results))
+        claim_results_directory(Path(plan.options.results))
         report = harness.run_command(plan.harness_arguments(), printable)
     if report and report.failures:
         verdict = verdict_after_a_failure(plan, report)
@@ -180,7 +180,7 @@ def verdict_after_a_failure(plan: Plan, report: harness.Report) -> Verdict:
     status, lines = run_engine(plan)
     print(f"{'engine':<{harness.NAME_WIDTH}}{'failed' if status else 'passed'}")
     is_verbose = any(word.startswith(("-v", "--verbose")) for word in options.pytest_arguments)
-    if not (is_verbose or options.pin or options.issue or options.accept):
+    if not (is_verbose or options.report.pin or options.report.issue or options.accept):
         annotations = [line for line in lines if line.startswith("::")]  # for GitHub Actions
         lines = [*harness.shorten_list(list(filter(ENGINE_HEADLINE.match, lines))), *annotations]
     for line in lines:
@@ -192,7 +192,7 @@ def verdict_after_a_failure(plan: Plan, report: harness.Report) -> Verdict:
 def verdict_on_mixed_files(plan: Plan) -> Verdict:
     """Run the engine without ``--strict``, and treat a warning about a shipped file as an error."""
     file = Path(plan.options.results, verdict_json.FILE_NAME)
-    create_results_directory(file.parent)
+    claim_results_directory(file.parent)
     print("the engine now runs; its report follows when it has ended", flush=True)
     status, lines = run_engine(plan)
     for line in lines:

@@ -15,7 +15,7 @@ from fencepost.cli.options import ChaosOptions
 from fencepost.findings.display import Display
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.files import create_results_directory
+from fencepost.gate.report.files import claim_results_directory
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.progress import chaos_progress
@@ -36,7 +36,7 @@ def run(options: ChaosOptions) -> int:
     techniques = _select_techniques(options, log)
     if options.cluster and options.database:
         log.add(Notice(Topic.WARNING, messages.DATABASE_NOT_SENT))
-    create_results_directory(Path(options.results))  # fail now rather than after the campaign
+    claim_results_directory(Path(options.results))
     with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
         return Campaign(options, techniques, pool, log).run().exit_status
 

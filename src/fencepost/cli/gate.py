@@ -14,7 +14,7 @@ from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report.acceptance import Acceptance
-from fencepost.gate.report.files import create_results_directory
+from fencepost.gate.report.files import JUNIT_FILE_NAME, claim_results_directory
 from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import Verdict, random_seed
@@ -34,7 +34,8 @@ def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
     _validate_files(selections)
     results = Path(os.path.abspath(options.results))
     run_settings = _run_settings(options, results)
-    create_results_directory(results)  # fail now rather than after the checks
+    moves_junit = any(argument.startswith(("--junitxml", "--junit-xml")) for argument in options.pytest_arguments)
+    claim_results_directory(results, with_junit=not moves_junit)
 
     settings = GateSettings(
         seed=_seed(options, previous),
@@ -51,8 +52,7 @@ def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
         acceptance=Acceptance(),
         accept=options.accept,
         project=options.config.directory,
-        print_pins=options.pin,
-        print_issues=options.issue,
+        report=options.report,
         arguments_to_repeat=_arguments_to_repeat(options),
     )
     with changed_environment(_pytest_environment()):
@@ -122,7 +122,7 @@ def _arguments_to_repeat(options: GateOptions) -> list[str]:
 
 
 def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
-    arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / "junit.xml")]
+    arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / JUNIT_FILE_NAME)]
     if options.keyword:
         arguments += ["-k", options.keyword]
     if options.exit_first:

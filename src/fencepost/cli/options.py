@@ -1,15 +1,19 @@
 """The parsed options of each command. ``fencepost.cli.parser`` has their help texts."""
 
+import inspect
 from argparse import Namespace
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Self
+from typing import Self, TypeVar
 
 from fencepost.cli.config import ProjectConfig
 from fencepost.findings.data_layers import DataLayer
+from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.settings import DATABASE_VARIABLE, database_from_environment
 from fencepost.storage.guard.addresses import ServerKind, parse_option
 from fencepost.storage.guard.policy import Policy
+
+OptionsT = TypeVar("OptionsT")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,10 +33,9 @@ class GateOptions:
     strict: bool
     accept: bool
     known: list[str]
-    pin: bool
     examples: str | None
     database: str | None
-    issue: bool
+    report: ReportOptions
     results: str
     policy: Policy
     pytest_arguments: list[str]
@@ -40,24 +43,11 @@ class GateOptions:
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
-        return cls(
+        return _filled(
+            cls,
+            arguments,
             selections=arguments.files,
-            worker=arguments.worker,
-            client=arguments.client,
-            keep=arguments.keep,
-            keyword=arguments.keyword,
-            exit_first=arguments.exit_first,
-            jobs=arguments.jobs,
-            seed=arguments.seed,
-            effort=arguments.effort,
-            strict=arguments.strict,
-            accept=arguments.accept,
-            known=arguments.known,
-            pin=arguments.pin,
-            examples=arguments.examples,
-            database=arguments.database,
-            issue=arguments.issue,
-            results=arguments.results,
+            report=_filled(ReportOptions, arguments),
             policy=_policy(arguments),
             pytest_arguments=arguments.unrecognized,
             config=config,
@@ -130,15 +120,8 @@ class ChaosOptions:
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
-        return cls(
-            file=arguments.file,
-            minutes=arguments.minutes,
-            seed=arguments.seed,
-            techniques=arguments.technique,
-            cluster=arguments.cluster,
-            results=arguments.results,
-            database=_database(config),
-            policy=_policy(arguments),
+        return _filled(
+            cls, arguments, techniques=arguments.technique, database=_database(config), policy=_policy(arguments)
         )
 
 
@@ -155,13 +138,8 @@ class BenchOptions:
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
-        return cls(
-            files=arguments.files,
-            seconds=arguments.seconds,
-            directory=arguments.folder,
-            durable=arguments.durable,
-            database=_database(config),
-            policy=_policy(arguments),
+        return _filled(
+            cls, arguments, directory=arguments.folder, database=_database(config), policy=_policy(arguments)
         )
 
 
@@ -176,12 +154,13 @@ class JudgeOptions:
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
-        return cls(
-            history=arguments.history,
-            timeout_s=arguments.timeout,
-            model=arguments.model,
-            policy=_policy(arguments),
-        )
+        return _filled(cls, arguments, timeout_s=arguments.timeout, policy=_policy(arguments))
+
+
+def _filled(cls: type[OptionsT], arguments: Namespace, **given: object) -> OptionsT:
+    """Return an instance in which each field that is not given has the value of the argument with its name."""
+    names = [name for name in inspect.signature(cls).parameters if name not in given]
+    return cls(**{name: getattr(arguments, name) for name in names}, **given)
 
 
 def _database(config: ProjectConfig) -> str:

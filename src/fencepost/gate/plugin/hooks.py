@@ -268,7 +268,7 @@ class GatePlugin:
             earlier_failures=self._failures_not_retried(),
             stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
             update=self._update,
-            prints_issues=settings.print_issues,
+            options=settings.report,
             queues=[
                 summarize(file.label, file.guarantees, self._outcomes, ran_all_checks=self._ran_all_checks)
                 for file in self._files
@@ -276,9 +276,9 @@ class GatePlugin:
             ],
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
-        if settings.print_pins:
+        if run.options.pin:
             self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes)))
-        if settings.print_issues:
+        if run.options.issue:
             self._display.write(*issue_lines(run))
 
     def _failures_not_retried(self) -> list[str]:

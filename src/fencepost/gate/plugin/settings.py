@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost.gate.report.acceptance import Acceptance
+from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.settings import RunSettings
 from fencepost.storage.guard.policy import Policy
 
@@ -35,7 +36,6 @@ class GateSettings:
     """Whether to accept the failures of this run."""
     project: str
     """The directory that contains pyproject.toml."""
-    print_pins: bool
-    print_issues: bool
+    report: ReportOptions
     arguments_to_repeat: Sequence[str]
     """The options needed to repeat a check, apart from the seed and the effort."""

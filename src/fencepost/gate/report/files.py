@@ -4,23 +4,32 @@ import contextlib
 from collections.abc import Iterator
 from pathlib import Path
 
+from fencepost.findings.report_files import create_results_directory, require_replaceable
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.gate.report import page, summary, verdict_json
 from fencepost.gate.report.reproducers import PREFIX, STANDALONE_PREFIX
 from fencepost.gate.report.run import Run
 
+JUNIT_FILE_NAME = "junit.xml"
 
-def create_results_directory(directory: Path) -> None:
-    """Create the directory if it is missing. Git ignores it, unless it may hold files of the user's."""
-    directory.mkdir(parents=True, exist_ok=True)
-    if not any(directory.iterdir()):
-        (directory / ".gitignore").write_text("*\n")
+_OPTION = "--results"
+
+
+def claim_results_directory(directory: Path, *, with_junit: bool = False) -> None:
+    """Create the directory if it is missing. Raise ``ConfigError`` if a report would replace a file of the user's."""
+    for report in (verdict_json, summary, page):
+        require_replaceable(directory / report.FILE_NAME, report.is_report, _OPTION)
+    if with_junit:  # pytest writes it, as it may do for the user's own tests, so only its neighbor tells whose it is
+        has_verdict = (directory / verdict_json.FILE_NAME).exists()
+        require_replaceable(directory / JUNIT_FILE_NAME, lambda text: has_verdict and "<testsuite" in text, _OPTION)
+    create_results_directory(directory)
 
 
 def write_results(run: Run) -> list[str]:
     """Write all reports on a run, its reproducers, and the files that are the evidence for its findings.
 
-    Raise ``OSError`` if the verdict cannot be written. Return a message for anything else that cannot be written.
+    Call ``claim_results_directory`` before the run. Raise ``OSError`` if the verdict cannot be written.
+    Return a message for anything else that cannot be written.
     """
     directory = run.directory
     create_results_directory(directory)
@@ -32,7 +41,7 @@ def write_results(run: Run) -> list[str]:
             (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
     with _noting_failure("the reproducers", failures):
         replace_reproducers(directory, run.reproducers.values(), PREFIX, run.kept_reproducers)
-        if run.prints_issues:
+        if run.options.issue:
             replace_reproducers(directory, run.attachments.values(), STANDALONE_PREFIX)
     for evidence in run.evidence.values():
         with _noting_failure("the files of a finding", failures):

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from fencepost.findings.differences import compare
 from fencepost.findings.headlines import Headline
+from fencepost.findings.report_files import is_page
 from fencepost.findings.templates import load_template
 from fencepost.gate.report.grouping import count_groups
 from fencepost.gate.report.presentation import finding_remarks, group_notes, level_of, reproduction_caveat
@@ -11,6 +12,8 @@ from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import caveats
 
 FILE_NAME = "report.html"
+
+is_report = is_page
 
 
 def headlines_of(run: Run) -> list[Headline]:

@@ -1,7 +1,7 @@
 """A finished run, which is the input of all reports."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
@@ -9,6 +9,7 @@ from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
 from fencepost.gate.report.guarantees import QueueSummary
+from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files, standalone_files
 from fencepost.gate.report.table import Row, tabulate
@@ -39,7 +40,7 @@ class Run:
     """A line about each accepted finding that the run has looked for in vain."""
     update: str = ""
     """What ``--accept`` has done."""
-    prints_issues: bool = False
+    options: ReportOptions = field(default_factory=ReportOptions)
     queues: Sequence[QueueSummary] = ()
     """The guarantees of each file with ``QueueGuarantees``."""
 

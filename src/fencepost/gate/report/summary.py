@@ -1,5 +1,7 @@
 """Renders ``summary.md``, which a CI job can show on its page."""
 
+import re
+
 from fencepost.base.text import markdown_code, markdown_text
 from fencepost.findings import styles
 from fencepost.gate.report.presentation import group_lines
@@ -7,6 +9,12 @@ from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import verdict_with_caveats
 
 FILE_NAME = "summary.md"
+
+_HEAD_OF_EVERY_RELEASE = re.compile(r"## Fencepost: (valid|invalid|unknown)\b")
+
+
+def is_report(text: str) -> bool:
+    return bool(_HEAD_OF_EVERY_RELEASE.match(text))
 
 
 def render(run: Run) -> str:

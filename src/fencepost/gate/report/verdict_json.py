@@ -5,6 +5,7 @@ change them.
 """
 
 import json
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,6 +22,8 @@ from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.results import Finding, JsonObject, Status, Verdict
 
 FILE_NAME = "verdict.json"
+
+_HEAD_OF_EVERY_RELEASE = re.compile(r'\{\s*"verdict": "(valid|invalid|unknown)",\s*"seed": ')
 
 _STATUS_VALUES = {
     Status.PASSED: "right",
@@ -86,6 +89,10 @@ def read_previous_run(directory: str) -> PreviousRun | None:
         )
     except (OSError, ValueError, KeyError, TypeError):
         return None
+
+
+def is_report(text: str) -> bool:
+    return bool(_HEAD_OF_EVERY_RELEASE.match(text))
 
 
 def render(run: Run) -> str:

@@ -4,7 +4,6 @@ The page runs no script. So each option of a filter is a class of the findings t
 the other findings while that option is selected.
 """
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,6 +11,7 @@ from pathlib import Path
 from fencepost.base.text import counted, one_line
 from fencepost.findings.headlines import Headline
 from fencepost.findings.paths import relative_path, short_path
+from fencepost.findings.report_files import is_page
 from fencepost.findings.templates import load_template
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import describe_explorations
@@ -31,10 +31,7 @@ from fencepost.web.reporting.report import Report
 
 FILE_NAME = "web.html"
 
-_HEAD_OF_EVERY_RELEASE = re.compile(
-    r"<!doctype html>\s*<html lang=\"en\">\s*<head>\s*(<meta [^>]*>\s*)+"
-    r"<title>Fencepost: (passed|failed|unknown)</title>"
-)
+is_report = is_page
 
 
 @dataclass(frozen=True)
@@ -115,8 +112,3 @@ _TEMPLATE_FUNCTIONS = (
 def render(report: Report) -> str:
     """Return the page, which needs no other file."""
     return load_template(Path(__file__).with_name(FILE_NAME), _TEMPLATE_FUNCTIONS).render(report=report)
-
-
-def is_report(text: str) -> bool:
-    """Return whether any release has rendered this text."""
-    return bool(_HEAD_OF_EVERY_RELEASE.match(text))

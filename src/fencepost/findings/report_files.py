@@ -1,0 +1,42 @@
+"""Writes reports to the results directory, which may be one of the user's own. No file of the user's is replaced."""
+
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+from fencepost.base.errors import ConfigError
+from fencepost.findings.paths import relative_path
+
+_HEAD_OF_PAGE = re.compile(
+    r"<!doctype html>\s*<html lang=\"en\">\s*(<head>\s*)?(<meta [^>]*>\s*)+"
+    r"<title>Fencepost: (passed|failed|valid|invalid|unknown)</title>"
+)
+
+
+def create_results_directory(directory: Path) -> None:
+    """Create the directory if it is missing, and let Git ignore it. One that exists may have files to be committed."""
+    if not directory.is_dir():
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / ".gitignore").write_text("*\n")
+
+
+def require_replaceable(path: Path, is_report: Callable[[str], bool], option: str) -> None:
+    """Raise ``ConfigError`` unless a path is free or has an earlier report. ``option`` chooses the directory.
+
+    A report is known by its content, since those of earlier releases have no mark. A full disk leaves an empty file.
+    """
+    if not os.path.lexists(path):
+        return
+    try:
+        is_ours = path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8")))
+    except (OSError, UnicodeDecodeError):
+        is_ours = False
+    if not is_ours:
+        advice = f"move that file, or give another directory with {option}"
+        raise ConfigError(f"{relative_path(path)} is not a report of Fencepost; {advice}")
+
+
+def is_page(text: str) -> bool:
+    """Return whether any release has rendered this text as a report in HTML."""
+    return bool(_HEAD_OF_PAGE.match(text))
