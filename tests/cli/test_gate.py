@@ -158,7 +158,11 @@ def test_issue_is_short_and_names_a_standalone_reproducer_that_cleans_up(tmp_pat
     assert len(issue.splitlines()) < 130
     attachment = tmp_path / re.search(r"<!-- Attach (.*) -->", issue)[1]
     attachment.with_name("fencepost.py").write_text("raise ImportError")
-    assert "actual:   1.0" in run(tmp_path, sys.executable, attachment, TMPDIR=str(tmp_path)).stdout
+    process = run(tmp_path, sys.executable, "-S", attachment, TMPDIR=str(tmp_path), PYTHONPATH="")
+    assert "actual:   1.0" in process.stdout
+    assert process.returncode == 1
+    assert "with confirm_bug(" in issue
+    assert "\n".join(written(tmp_path)["failures"][0]["program"]) in attachment.read_text()
     assert list(tmp_path.rglob(EMBEDDED_PACKAGE)) == []
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.storage.guard.addresses import SCRATCH_PREFIX
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.storage.scratch import scratch_directory, sweep
 
 pytestmark = pytest.mark.unit

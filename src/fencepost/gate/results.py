@@ -176,6 +176,8 @@ class Finding:
     """Further guarantees of a queue that other trials of the same check have broken."""
     self_checking: list[str] = field(default_factory=list)
     """``Result.reproducer``, with an exit status that says whether it has shown the bug. Empty if that has one."""
+    with_server: list[str] = field(default_factory=list)
+    """If the reproducer must set the clock of a server: ``self_checking``, with a temporary server."""
     script: list[str] = field(default_factory=list)
     """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it is standalone already."""
     state: list[StateRow] = field(default_factory=list)
@@ -201,6 +203,7 @@ class Finding:
             diagnostic=self.diagnostic.printable(),
             reproduction_detail=one_line(self.reproduction_detail),
             self_checking=printable_lines(self.self_checking),
+            with_server=printable_lines(self.with_server),
             script=printable_lines(self.script),
             state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
         )

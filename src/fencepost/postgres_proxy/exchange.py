@@ -3,6 +3,7 @@
 import functools
 from dataclasses import dataclass
 
+from fencepost.drivers.errors import DEADLOCK_DETECTED
 from fencepost.postgres_proxy.channel import receive_from_any, wait_until_readable
 from fencepost.postgres_proxy.literals import value_as_text, wire_values, with_literals
 from fencepost.postgres_proxy.requests import COPY_MESSAGES, READY_REQUESTS, WireRequest
@@ -25,7 +26,6 @@ MAX_HELD_BYTES = 2**23
 HELD_MESSAGE_OVERHEAD = 100  # roughly what Python needs for a message, apart from its body
 MAX_SUMMARY_BYTES = 1000
 QUERY_CANCELED = "57014"
-DEADLOCK_DETECTED = "40P01"
 CONNECTION_FAILURE = "08006"
 COMPLETED_REQUESTS = (FromClient.PARSE, FromClient.BIND, FromClient.DESCRIBE, FromClient.EXECUTE, FromClient.CLOSE)
 COMPLETIONS = (

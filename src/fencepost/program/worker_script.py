@@ -2,18 +2,17 @@
 
 import os
 import re
-import signal
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NoReturn
 
+from fencepost.base.host.termination import exit_on_termination
 from fencepost.deployment.controller import Deployment
 from fencepost.deployment.launcher import Launcher, prepend_path
 
 UNUSED_HOST = "unused.invalid"  # RFC 2606: this name never resolves
-TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
 
 def scratch_deployment(
@@ -51,19 +50,6 @@ def scratch_deployment(
         environment=script_environment,
     )
     return Deployment(launcher, settle_s=settle_s)
-
-
-def exit_on_termination() -> None:
-    """Turn SIGTERM and SIGHUP into an exception, so that the deployment kills its workers. They get neither signal."""
-
-    def exit_once(number: int, _frame: object) -> NoReturn:
-        for each in TERMINATION_SIGNALS:  # `timeout` sends its signal twice, which must not interrupt the cleanup
-            signal.signal(each, lambda *_: None)
-        sys.exit(128 + number)
-
-    for number in TERMINATION_SIGNALS:
-        if signal.getsignal(number) is not signal.SIG_IGN:  # as under `nohup`
-            signal.signal(number, exit_once)
 
 
 def script_environment() -> dict[str, str]:

@@ -8,10 +8,7 @@ import re
 import sqlite3
 
 from fencepost.base.errors import exception_chain
-from fencepost.postgres_proxy.exchange import DEADLOCK_DETECTED
-from fencepost.storage.postgres.connection import ErrorFields
-from fencepost.storage.postgres.interceptor import LOCK_NOT_AVAILABLE
-from fencepost.storage.sqlite.files import primary_code
+from fencepost.drivers.errors import DEADLOCK_DETECTED, LOCK_NOT_AVAILABLE, ErrorFields, primary_code
 
 _BUSY_MESSAGE = re.compile(
     r"database (table |schema )?is locked"  # SQLite

@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.base.host.files import is_noexec, preferred_scratch_parent
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.storage.files.directory import remove_tree
-from fencepost.storage.guard.addresses import SCRATCH_PREFIX
 
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from types import FrameType
 
-TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
+from fencepost.base.host.termination import TERMINATION_SIGNALS
 
 _Handler = Callable[[int, FrameType | None], object]
 

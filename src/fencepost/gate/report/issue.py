@@ -37,8 +37,8 @@ def _format_issue(outcome: CheckOutcome, finding: Finding, attachment: Reproduce
 
     lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code(description.splitlines(), "text"), ""]
     if attachment:
-        lines += ["To reproduce:", "", *markdown_code(outcome.result.reproducer), ""]
-        if attachment.code != outcome.result.reproducer:
+        lines += ["To reproduce:", "", *markdown_code(outcome.reproducer), ""]
+        if attachment.code != outcome.reproducer:
             lines += [f"The attached `{attachment.path.name}` is the same script, but runs without Fencepost.", ""]
             lines += [f"<!-- Attach {one_line(relative_path(attachment.path))} -->", ""]
         if caveat := reproduction_caveat(finding):

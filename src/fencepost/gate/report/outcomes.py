@@ -58,7 +58,7 @@ class CheckOutcome:
         # For changed results, ``Result.reproducer`` only lists the changes.
         if not finding or finding.diagnostic.kind is Kind.CHANGED_RESULT:
             return []
-        return finding.self_checking or self.result.reproducer
+        return finding.with_server or finding.self_checking or self.result.reproducer
 
     @property
     def standalone_reproducer(self) -> list[str]:
@@ -66,7 +66,7 @@ class CheckOutcome:
         finding = self.result.finding
         if not finding or not self.reproducer:
             return []
-        return finding.script or standalone(self.result.reproducer)
+        return finding.script or standalone(finding.self_checking or self.result.reproducer)
 
     def unless_contradicted(self) -> Self:
         """Make a failure inconclusive if its reproducer contradicts it. An accepted failure stays as it is."""

@@ -13,8 +13,8 @@ from enum import Enum, auto
 
 from fencepost.base.text import shorten
 from fencepost.base.values import TIMESTAMP, UUID
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.model.generated import Places
-from fencepost.storage.guard.addresses import SCRATCH_PREFIX
 
 ACTUAL = "actual:  "
 """The label of the wrong outcome. It is padded to line up with "expected:"."""

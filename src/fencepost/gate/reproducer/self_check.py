@@ -44,12 +44,14 @@ def with_self_check(code: Sequence[str], draft: Draft) -> list[str]:
     else:
         start = (imports[-1].end_lineno or 0) + 1
         steps = [*header, *indented(code[start:])]
-    before = _with_import(code[:start], imports, TOOL)
-    if draft.timed_server:
-        server = f"{SERVER_TOOL}({draft.timed_server!r})"
-        before = [re.sub(f"['\"]{re.escape(draft.url)}['\"]", server, line) for line in before]
-        before = _with_import(before, _leading_imports(parse([*before, *steps]).body), SERVER_TOOL)
-    return [*before, *steps]
+    return [*_with_import(code[:start], imports, TOOL), *steps]
+
+
+def with_temporary_server(code: Sequence[str], draft: Draft) -> list[str]:
+    """Let a program start a server of its own, whose clock it can set. A standalone reproducer cannot do that."""
+    server = f"{SERVER_TOOL}({draft.timed_server!r})"
+    lines = [re.sub(f"['\"]{re.escape(draft.url)}['\"]", server, line) for line in code]
+    return _with_import(lines, _leading_imports(parse(lines).body), SERVER_TOOL)
 
 
 def _leading_imports(statements: Sequence[ast.stmt]) -> list[Import]:

@@ -17,19 +17,22 @@ from pathlib import Path
 
 from fencepost.base.call_sites import EMBEDDED_PACKAGE
 from fencepost.base.host import IMPORT_ROOT
-from fencepost.gate.reproducer import public_tools
+from fencepost.gate.reproducer import public_tools, self_check
 from fencepost.gate.reproducer.dependencies import is_main_guard
 from fencepost.gate.reproducer.imports import sorted_imports
 from fencepost.gate.reproducer.lines import parse
 
 TOOLS_PACKAGE = "fencepost.program"
+SELF_CHECK_MODULE = "fencepost.gate.runner.confirm_bug"
 
 # These match lines, and not syntax, because a reproducer passes code to another interpreter as a string.
-_IMPORT_OF_TOOL = re.compile(rf"^(?P<start> *from )(?P<module>{re.escape(TOOLS_PACKAGE)}\.\w+)", re.MULTILINE)
+_IMPORT_OF_TOOL = re.compile(
+    rf"^(?P<start> *from )(?P<module>{re.escape(TOOLS_PACKAGE)}\.\w+|{re.escape(SELF_CHECK_MODULE)})", re.MULTILINE
+)
 _IMPORT_OF_FENCEPOST = re.compile(r"^(?P<start> *from )(?P<module>fencepost\.[\w.]+)", re.MULTILINE)
 
 _EMBEDDING = """\
-# The modules below are copied from Fencepost, and only inject the fault. You need not read them.
+# The modules below are copied from Fencepost, to inject the fault and check the outcome. You need not read them.
 def unpack_{package}(sources):
     import atexit, importlib.util, os, pathlib, shutil, sys, tempfile
 
@@ -98,6 +101,8 @@ def _tools_in(statement: ast.ImportFrom) -> dict[ast.alias, str]:
     for alias in statement.names:
         if statement.module == "fencepost" and alias.name in public_tools.__all__:
             tools[alias] = getattr(public_tools, alias.name).__module__
+        elif statement.module == "fencepost" and alias.name == self_check.TOOL:
+            tools[alias] = SELF_CHECK_MODULE
         elif statement.module and statement.module.startswith(f"{TOOLS_PACKAGE}."):
             tools[alias] = statement.module
     return tools

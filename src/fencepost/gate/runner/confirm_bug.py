@@ -1,14 +1,13 @@
 """``fencepost.confirm_bug``, with which a reproducer compares its own run with what the check has recorded.
 
 The steps run in a fork, because they may hang or end their process. It prints as usual, and also appends its outcomes
-to a log, as it does when ``confirmation`` runs it.
+to a log, as it does when ``confirmation`` runs it. A standalone reproducer embeds this module.
 """
 
 import builtins
 import contextlib
 import math
 import os
-import signal
 import sys
 import tempfile
 import time
@@ -16,13 +15,10 @@ import traceback
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-import psutil
-
-from fencepost.base.host.process_trees import signal_process_tree
+from fencepost.base.host.termination import exit_on_termination, kill_with_descendants
 from fencepost.base.patching.attributes import patch_permanently
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
-from fencepost.gate.runner.recorder import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
-from fencepost.program.worker_script import exit_on_termination
+from fencepost.gate.runner.outcome_log import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
 
 HANG_S = 10  # longer than drivers wait for a lock
 POLL_S = 0.05
@@ -73,7 +69,7 @@ def confirm_bug(
         )
         sys.stdout.flush()
         if pid := os.fork():
-            sys.exit(_judge(psutil.Process(pid), recording, expectation))
+            sys.exit(_judge(pid, recording, expectation))
         # The caller is two frames up, behind the ``__enter__`` of contextlib.
         recorder = _install(recording, namespace=sys._getframe(2).f_globals)  # noqa: SLF001 - documented
         try:
@@ -104,13 +100,15 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
     return recorder
 
 
-def _judge(steps: psutil.Process, recording: RecorderSettings, expectation: Expectation) -> int:
+def _judge(steps: int, recording: RecorderSettings, expectation: Expectation) -> int:
     """Wait for the steps, print the conclusion, and return the exit status."""
     exit_on_termination()
+    has_exited = False
     try:
         has_exited = _wait(steps, recording, expectation)
     finally:
-        signal_process_tree(signal.SIGKILL, steps, others=[steps])  # it leads no group, so that Ctrl-C reaches it
+        if not has_exited:
+            kill_with_descendants(steps)  # it leads no group, so that Ctrl-C reaches it
     outcomes, has_finished = recording.read()
     ending = Ending.HANGS
     if has_finished:
@@ -134,13 +132,13 @@ def _judge(steps: psutil.Process, recording: RecorderSettings, expectation: Expe
     return EXIT_SHOWN
 
 
-def _wait(steps: psutil.Process, recording: RecorderSettings, expectation: Expectation) -> bool:
+def _wait(steps: int, recording: RecorderSettings, expectation: Expectation) -> bool:
     """Return True once the process has exited, or False once the step that is expected to hang has done so."""
     deadline = math.inf
     while time.monotonic() < deadline:
-        with contextlib.suppress(psutil.TimeoutExpired):
-            steps.wait(POLL_S)
+        if os.waitpid(steps, os.WNOHANG)[0]:
             return True
+        time.sleep(POLL_S)
         if expectation.ending is Ending.HANGS and Printed(EXPECTED) in recording.read()[0]:
             deadline = min(deadline, time.monotonic() + HANG_S)
     return False

@@ -18,12 +18,12 @@ from fencepost.gate.report.endings import describe_error
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
-from fencepost.gate.reproducer.self_check import with_self_check
+from fencepost.gate.reproducer.self_check import with_self_check, with_temporary_server
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import CheckReport
 from fencepost.gate.runner.child import ChildJob, Workspace
-from fencepost.gate.runner.recorder import RecorderSettings
+from fencepost.gate.runner.outcome_log import RecorderSettings
 from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Supervisor, TimeLimits
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
@@ -45,6 +45,7 @@ class _Verdict:
     reproduction: Reproduction
     detail: str = ""
     self_checking: Sequence[str] = ()
+    with_server: Sequence[str] = ()
     """As in ``Finding``."""
     is_contradicted: bool = False
 
@@ -73,10 +74,11 @@ class Confirmer:
             self._verdicts[draft] = self._supervise(draft, check)
         verdict = self._verdicts[draft]
         if result.finding:
-            self_contained = replace(draft, server_instructions=()) if draft.timed_server else draft
-            self_checking = self._with_docstring(verdict.self_checking, self_contained, result)
             finding = replace(
-                result.finding, python_path=self._relative_python_path(draft), self_checking=self_checking
+                result.finding,
+                python_path=self._relative_python_path(draft),
+                self_checking=self._with_docstring(verdict.self_checking, draft, result),
+                with_server=self._with_docstring(verdict.with_server, replace(draft, server_instructions=()), result),
             )
             result = replace(result, finding=finding)
         return _with_verdict(result, replace(verdict, code=self._with_docstring(verdict.code, draft, result)))
@@ -142,7 +144,9 @@ class _ConfirmationJob(ChildJob[_Verdict]):
 
     def run(self, workspace: Workspace) -> _Verdict:
         code = printable_lines(formatted(self.draft.lines))  # the user gets it without passwords, so run it that way
-        return replace(self._confirm(code, workspace), self_checking=formatted(with_self_check(code, self.draft)))
+        self_checking = formatted(with_self_check(code, self.draft))
+        with_server = formatted(with_temporary_server(self_checking, self.draft)) if self.draft.timed_server else []
+        return replace(self._confirm(code, workspace), self_checking=self_checking, with_server=with_server)
 
     def _confirm(self, code: Sequence[str], workspace: Workspace) -> _Verdict:
         draft = self.draft

@@ -12,9 +12,6 @@ from urllib.parse import quote, unquote
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret, redact
 
-SCRATCH_PREFIX = "fencepost-check-"
-"""The prefix of Fencepost's own directories. Fencepost deletes any directory with it that is not locked."""
-
 MAX_PORT = 65535
 
 

@@ -15,8 +15,9 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.storage.guard import environment
-from fencepost.storage.guard.addresses import SCRATCH_PREFIX, Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
 from fencepost.storage.guard.callers import calling_line
 from fencepost.storage.guard.policy import Policy
 

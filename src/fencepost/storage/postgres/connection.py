@@ -8,11 +8,12 @@ import re
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, Self
+from dataclasses import replace
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line
+from fencepost.drivers.errors import ErrorFields
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
 
@@ -30,26 +31,6 @@ _NEEDS_ESCAPE = re.compile(r"[\\'\udc80-\udcff]")
 _ESCAPES = str.maketrans(
     {"\\": "\\\\", "'": "''"} | {chr(0xDC00 + byte): f"\\x{byte:x}" for byte in range(0x80, 0x100)}
 )
-
-
-@dataclass(frozen=True)
-class ErrorFields:
-    """What the exception of any driver tells about an error. Only the message depends on the server's language."""
-
-    message: str
-    sqlstate: str | None
-    routine: str | None
-    """The function in the server's source code that has reported the error."""
-
-    @classmethod
-    def of(cls, error: BaseException) -> Self:
-        fields = error.args[0] if error.args else None
-        if isinstance(fields, dict):  # pg8000 passes on the fields of the server's message
-            return cls(fields.get("M", ""), fields.get("C"), fields.get("R"))
-        sqlstate = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
-        if diagnostics := getattr(error, "diag", None):  # psycopg and psycopg2
-            return cls(str(error), sqlstate, getattr(diagnostics, "source_function", None))
-        return cls(str(error), sqlstate, getattr(error, "server_source_function", None))
 
 
 class QueryFailed(Exception):

@@ -17,6 +17,7 @@ from typing import Protocol
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
+from fencepost.drivers.errors import LOCK_NOT_AVAILABLE
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import CallTrace, Statement
 from fencepost.postgres_proxy.address import server_address
@@ -36,7 +37,6 @@ from fencepost.storage.interception.tracing import Recording, waiting_recording,
 from fencepost.storage.postgres.clock import PostgresClock
 from fencepost.storage.time.polling import POLL_INTERVAL_S
 
-LOCK_NOT_AVAILABLE = "55P03"
 LOCK_TIMEOUT_MESSAGE = "canceling statement due to lock timeout"  # as PostgreSQL words it
 
 _PSYCOPG2_REQUESTS = ("execute", "executemany", "callproc", "commit", "rollback", "copy_expert", "copy_from", "copy_to")

@@ -16,8 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.base.errors import ConfigError
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX
 from fencepost.postgres_proxy.address import ServerAddress, server_address
-from fencepost.storage.guard.addresses import SCRATCH_PREFIX, ServerKind, ServerURL, parse_option
+from fencepost.storage.guard.addresses import ServerKind, ServerURL, parse_option
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
 from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal, open_connection
 from fencepost.storage.resources import Resources

@@ -12,6 +12,7 @@ from io import FileIO
 from pathlib import Path
 
 from fencepost.base.host.files import open_locked
+from fencepost.drivers.errors import primary_code
 from fencepost.storage.rows import Rows, StoredRow, Value, value_of
 from fencepost.storage.sql.quoting import identifier
 from fencepost.storage.sqlite.interceptor import connect_unwatched
@@ -23,13 +24,6 @@ VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
 ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
 COMPANION = re.compile(r"-(journal|wal|shm)$")
 """The end of the name of a file that belongs to a database."""
-
-_PRIMARY_CODE = 0xFF  # the other bits of an extended result code refine this one
-
-
-def primary_code(error: BaseException) -> int:
-    """Return the primary result code of an error, or ``SQLITE_OK`` if it does not come from SQLite."""
-    return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_OK) & _PRIMARY_CODE
 
 
 def is_database(path: str) -> bool:
