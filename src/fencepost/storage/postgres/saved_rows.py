@@ -148,7 +148,10 @@ class SavedRows:
         return True
 
     def _with_children(self, keys: Collection[str]) -> set[str]:
-        """Add the tables that refer to these, since TRUNCATE insists on them."""
+        """Add the tables that refer to these, since TRUNCATE insists on them.
+
+        Inheritance does not matter, because ONLY keeps TRUNCATE from any table whose rows were not saved.
+        """
         related: set[str] = set()
         added = set(keys)
         while added:

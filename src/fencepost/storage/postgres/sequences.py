@@ -1,8 +1,7 @@
 """Moves the sequences of a database to where their ids can be recognized, and back."""
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from fencepost.storage.database import GENERATED_IDS
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
@@ -15,7 +14,7 @@ IDS_PER_SEQUENCE = 100_000
 
 # A sequence can be moved if it counts upward, and if the new ids fit into it and into each column that draws from it.
 _SEQUENCES = f"""
-SELECT nspname, relname, seqcache > 1,
+SELECT nspname, relname,
        seqincrement BETWEEN 1 AND 100 AND seqmax >= {GENERATED_IDS.stop} AND NOT EXISTS (
          SELECT FROM pg_depend
          JOIN pg_attrdef a ON classid = 'pg_attrdef'::regclass AND objid = a.oid
@@ -32,22 +31,40 @@ _MOVED = (
 )
 
 
-class _Position(NamedTuple):
+class Position(NamedTuple):
+    """The arguments of ``setval``, and what is needed to make them take effect."""
+
     last_value: int
     is_called: bool
-
-
-@dataclass(frozen=True, slots=True)
-class _Sequence:
-    schema: str
-    name: str
     is_cached: bool
     """Whether each session reserves several values at once."""
-    is_movable: bool
 
-    @property
-    def quoted(self) -> str:
-        return identifier(self.schema, self.name)
+    def after(self, last_value: int) -> "Position":
+        return self._replace(last_value=last_value, is_called=True)
+
+
+def read_positions(query: Callable[[str], Iterable[Any]], sequences: Sequence[str]) -> dict[str, Position]:
+    """Return the position of each sequence, by its quoted name."""
+    selects = [
+        f"SELECT {index}, last_value, is_called, seqcache > 1 FROM {name} s JOIN pg_sequence ON seqrelid = s.tableoid"
+        for index, name in enumerate(sequences)
+    ]
+    rows = query(" UNION ALL ".join(selects)) if selects else []
+    return {sequences[index]: Position(*position) for index, *position in rows}
+
+
+def set_positions(query: Callable[[str], object], positions: Mapping[str, Position]) -> None:
+    """Move the sequences with these quoted names, for all sessions."""
+    if not positions:
+        return
+    # Unlike setval, a restart makes all sessions discard the values that they have reserved.
+    statements = [f"ALTER SEQUENCE {name} RESTART" for name, position in positions.items() if position.is_cached]
+    rows = ", ".join(f"({literal(name)}, {each.last_value}, {each.is_called})" for name, each in positions.items())
+    statements.append(  # to_regclass gives NULL for a sequence that an actor has dropped
+        "SELECT count(setval(to_regclass(name), last_value, is_called))"
+        f" FROM (VALUES {rows}) AS positions (name, last_value, is_called)"
+    )
+    query("; ".join(statements))
 
 
 class Sequences:
@@ -55,18 +72,22 @@ class Sequences:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._original = self._read_positions([_Sequence(*row) for row in client.query(_SEQUENCES)])
+        sequences = client.query(_SEQUENCES)
+        self._original = read_positions(client.query, [identifier(schema, name) for schema, name, _ in sequences])
         self._moved = dict(self._original)
+        self._ids: dict[str, range] = {}
+        """The ids that each moved sequence generates, by its quoted name."""
         self.generated_ids: dict[str, range] = {}
-        """The ids that each moved sequence generates, by ``schema.name``."""
+        """The same, by ``schema.name``."""
         movable = [
-            sequence
-            for sequence, position in self._original.items()
-            if sequence.is_movable and position.last_value < GENERATED_IDS.start
+            (schema, name)
+            for schema, name, is_movable in sequences
+            if is_movable and self._original[identifier(schema, name)].last_value < GENERATED_IDS.start
         ]
-        for sequence, start in zip(movable, GENERATED_IDS[::IDS_PER_SEQUENCE], strict=False):
-            self._moved[sequence] = _Position(start, is_called=True)
-            self.generated_ids[f"{sequence.schema}.{sequence.name}"] = range(start, start + IDS_PER_SEQUENCE)
+        for (schema, name), start in zip(movable, GENERATED_IDS[::IDS_PER_SEQUENCE], strict=False):
+            quoted = identifier(schema, name)
+            self._moved[quoted] = self._original[quoted].after(start)
+            self._ids[quoted] = self.generated_ids[f"{schema}.{name}"] = range(start, start + IDS_PER_SEQUENCE)
 
     def drawn_ids(self) -> frozenset[int]:
         """Return the ids that the moved sequences have passed since they were rewound."""
@@ -83,38 +104,15 @@ class Sequences:
     def advance(self, drawn_ids: Collection[int]) -> None:
         """Put the moved sequences where they were when they had drawn these ids."""
         positions = {}
-        for sequence in self._moved:
-            own = self.generated_ids.get(f"{sequence.schema}.{sequence.name}", ())
+        for sequence, own in self._ids.items():
             if drawn := [each for each in drawn_ids if each in own]:
-                positions[sequence] = _Position(max(drawn), is_called=True)
-        self._set(positions)
+                positions[sequence] = self._moved[sequence].after(max(drawn))
+        set_positions(self._client.query, positions)
 
     def rewind(self) -> None:
         """Put each sequence where an execution begins."""
-        self._set(self._moved)
+        set_positions(self._client.query, self._moved)
 
     def put_back(self) -> None:
         """Put each sequence where it was found."""
-        self._set(self._original)
-
-    def _read_positions(self, sequences: list[_Sequence]) -> dict[_Sequence, _Position]:
-        selects = [
-            f"SELECT {index}, last_value, is_called FROM {sequence.quoted}" for index, sequence in enumerate(sequences)
-        ]
-        rows = self._client.query(" UNION ALL ".join(selects)) if selects else []
-        return {sequences[index]: _Position(last_value, is_called) for index, last_value, is_called in rows}
-
-    def _set(self, positions: Mapping[_Sequence, _Position]) -> None:
-        if not positions:
-            return
-        # Unlike setval, a restart makes all sessions discard the values that they have reserved.
-        statements = [f"ALTER SEQUENCE {sequence.quoted} RESTART" for sequence in positions if sequence.is_cached]
-        rows = ", ".join(
-            f"({literal(sequence.quoted)}, {position.last_value}, {position.is_called})"
-            for sequence, position in positions.items()
-        )
-        statements.append(  # to_regclass gives NULL for a sequence that an actor has dropped
-            "SELECT count(setval(to_regclass(name), last_value, is_called))"
-            f" FROM (VALUES {rows}) AS positions (name, last_value, is_called)"
-        )
-        self._client.query("; ".join(statements))
+        set_positions(self._client.query, self._original)

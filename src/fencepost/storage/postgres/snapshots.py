@@ -7,13 +7,14 @@ gains more with larger ones. The gate restores a snapshot for every trial.
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import psycopg
 
 from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
+from fencepost.storage.postgres.sequences import Position, read_positions, set_positions
 from fencepost.storage.rows import Rows, StoredRow, Value, value_of
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
@@ -33,13 +34,6 @@ It serves only for comparison. A schema is restored by copying a database that h
 """
 
 
-class SequencePosition(NamedTuple):
-    """The arguments of ``setval``."""
-
-    last_value: int
-    is_called: bool
-
-
 @dataclass(frozen=True)
 class PostgresSnapshot:
     """All that a database holds. The default is an empty database."""
@@ -47,7 +41,7 @@ class PostgresSnapshot:
     schema: SchemaDescription = ()
     tables: Mapping[str, bytes] = field(default_factory=dict)
     """Maps the quoted name of each table to its rows, in the text format of COPY."""
-    sequences: Mapping[str, SequencePosition] = field(default_factory=dict)
+    sequences: Mapping[str, Position] = field(default_factory=dict)
 
 
 def read_schema(connection: AdminConnection) -> SchemaDescription:
@@ -67,12 +61,7 @@ def read_snapshot(connection: AdminConnection, schema: SchemaDescription) -> Pos
         with connection.cursor().copy(f"COPY {table} TO STDOUT {_UNCONVERTED}") as copy:
             tables[table] = b"".join(bytes(block) for block in copy)
     require_small(sum(len(rows) for rows in tables.values()))
-
-    sequences = {}
-    for sequence in relation_names(connection, "S"):
-        (position,) = connection.execute(f"SELECT last_value, is_called FROM {sequence}").fetchall()
-        sequences[sequence] = SequencePosition(*position)
-    return PostgresSnapshot(schema, tables, sequences)
+    return PostgresSnapshot(schema, tables, read_positions(connection.execute, relation_names(connection, "S")))
 
 
 def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, expect_one_row: bool) -> None:
@@ -88,8 +77,7 @@ def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, e
                     copy.write(rows)
         if expect_one_row:
             connection.execute(EXPECT_ONE_ROW)
-        for sequence, position in snapshot.sequences.items():
-            connection.execute("SELECT setval(%s::regclass, %s, %s)", (sequence, *position))
+        set_positions(connection.execute, snapshot.sequences)
 
 
 def _has_outgrown_its_page(connection: AdminConnection, snapshot: PostgresSnapshot) -> bool:

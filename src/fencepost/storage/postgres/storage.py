@@ -38,7 +38,6 @@ from fencepost.storage.postgres.snapshots import (
     AdminConnection,
     PostgresSnapshot,
     SchemaDescription,
-    SequencePosition,
     read_rows,
     read_schema,
     read_snapshot,
@@ -211,10 +210,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         """Advance all sequences. PostgreSQL does not guarantee that they have no gaps."""
         if not snapshot.sequences:
             return snapshot
-        shifted = {
-            name: SequencePosition(position.last_value + SEQUENCE_SHIFT, is_called=True)
-            for name, position in snapshot.sequences.items()
-        }
+        shifted = {name: each.after(each.last_value + SEQUENCE_SHIFT) for name, each in snapshot.sequences.items()}
         return replace(snapshot, sequences=shifted)
 
     def committed_rows(self, directory: Path) -> Rows:
