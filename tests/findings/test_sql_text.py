@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.findings.sql_text import abbreviated, outline
+from fencepost.findings.sql_text import abbreviated, outline, shown
 
 pytestmark = pytest.mark.unit
 
@@ -34,3 +34,15 @@ def test_abbreviated(sql, expected):
 )
 def test_outline(sql, expected):
     assert outline(sql) == expected
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        ("UPDATE t SET due = 1700000000000000, pin = 'open sesame'", "1700000000000000, pin = '***'"),
+        ("DELETE FROM productattributes WHERE id = 'abcdefghijklmnop'", "productattributes WHERE id = 'abcd...'"),
+        ("SET lock 9944b09199c62bcf9418ad846dd0e4bb NX", "SET lock 9944... NX"),
+    ],
+)
+def test_without_the_rows_a_statement_loses_its_secrets_but_no_name_or_number(statement, expected):
+    assert shown(statement, width=200).endswith(expected)

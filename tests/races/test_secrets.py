@@ -7,7 +7,8 @@ import uuid
 import pytest
 
 import fencepost
-from fencepost.races.secrets import Secrets
+from fencepost.findings.secrets import Secrets
+from fencepost.races.secrets import secrets_in
 from tests.races.clients import sqlite_clients
 
 ACCOUNTS = (
@@ -37,11 +38,11 @@ TOKENS = ("reset_token", ["id", "code", "purpose"], [["1", "490213", "login"]])
     ],
 )
 def test_a_secret_is_hidden(text, expected):
-    assert Secrets([ACCOUNTS, SETTINGS, TOKENS]).conceal(text) == expected
+    assert secrets_in([ACCOUNTS, SETTINGS, TOKENS]).conceal(text) == expected
 
 
 def test_a_secret_is_hidden_without_the_padding_of_its_column():
-    assert Secrets([("account", ["password"], [["hunter2!    "]])]).conceal("(hunter2!) exists") == "(***) exists"
+    assert secrets_in([("account", ["password"], [["hunter2!    "]])]).conceal("(hunter2!) exists") == "(***) exists"
 
 
 @pytest.mark.parametrize(
@@ -53,7 +54,7 @@ def test_a_secret_is_hidden_without_the_padding_of_its_column():
     ],
 )
 def test_names_and_ordinary_values_stay(text):
-    assert Secrets([ACCOUNTS]).conceal(text) == text
+    assert secrets_in([ACCOUNTS]).conceal(text) == text
 
 
 def test_random_tokens_of_the_usual_forms_are_abbreviated():
@@ -68,7 +69,7 @@ def test_random_tokens_of_the_usual_forms_are_abbreviated():
             base64.b32encode(data[:10]).decode(),  # the secret of a one-time password, or the id of an AWS key
         ]
         for token in tokens:
-            assert Secrets([]).conceal(f"({token})") == f"({token[:4]}...)"
+            assert Secrets().conceal(f"({token})") == f"({token[:4]}...)"
 
 
 def test_the_failure_of_a_race_has_no_secret_but_its_whole_schedule(tmp_path):

@@ -11,8 +11,12 @@ MAX_NESTING = 4  # a container may contain itself
 MAX_LENGTH = 2000  # of the text of an argument, which may be an attachment
 KEY_NAMES = ("idempotencykey", "xidempotencykey")  # in lower case, without hyphens and underscores
 PLAIN_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid")
-SECRET_NAME = re.compile(r"password|passwd|secret|token|credential|cookie|api.?key|authorization|^auth$", re.IGNORECASE)
-"""The value of a parameter or a dict key with such a name is never shown, because reports end up in the logs of CI."""
+SECRET_NAME = re.compile(
+    r"password|passwd|passphrase|secret|token|credential|cookie|authorization|^auth$"
+    r"|(api|access|private|session|signing|encryption).?key|(^|[_.])(pin|otp|pwd|dsn)$",
+    re.IGNORECASE,
+)
+"""The value of a parameter, a key or a column with such a name is never shown: reports end up in CI logs."""
 
 
 def describe_value(value: Any, depth: int = MAX_NESTING) -> str:

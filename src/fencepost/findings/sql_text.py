@@ -2,6 +2,9 @@
 
 import re
 
+from fencepost.base.text import shorten
+from fencepost.findings.secrets import Secrets
+
 _STRING_WIDTH = 20
 """A longer string is mostly a time, a hash or a token, so only its start is shown."""
 _SHOWN_OF_LONG_STRING = 12
@@ -20,6 +23,17 @@ _CAST = r"::\w+(?:\.\.\.)?(?: VARYING| PRECISION)?(?:\([\d, ]+\))?(?: WITH(?:OUT
 """The name of the type ends in dots if it was taken for a secret."""
 _DETAIL = re.compile(rf"{_STRING}|(?i:{_CAST})| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
 """Casts, RETURNING, and what Django's ``get()`` and ``first()`` append."""
+_PLAIN_WORD = re.compile(rf"{_STRING}|\b(?P<word>[A-Za-z_]+|\d+)\b")
+
+
+def shown(statement: str, width: int, secrets: Secrets | None = None) -> str:
+    """Return a statement, or a command of Redis, as a timeline shows it: without its secrets, and abbreviated.
+
+    Without the ``secrets`` of the database, a word of only letters or only digits outside of a string is taken for a
+    name or a number, such as ``productattributevalue`` or a time in microseconds.
+    """
+    secrets = secrets or Secrets(names={match["word"] for match in _PLAIN_WORD.finditer(statement)})
+    return shorten(abbreviated(secrets.conceal(statement)), width)
 
 
 def abbreviated(sql: str) -> str:

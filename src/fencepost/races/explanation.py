@@ -10,13 +10,14 @@ from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Trigger
 from fencepost.findings.remedies import remedy_for
+from fencepost.findings.secrets import Secrets
 from fencepost.races.anomalies import Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import ExecutionVerdict, Oracle, Problem, SerialOracle, is_failed_assertion
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure
-from fencepost.races.secrets import Secrets
+from fencepost.races.secrets import secrets_of
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.storage.database import Seed
@@ -35,7 +36,7 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     serial = oracle.references(observation.results)
     conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog, serial)
     anomaly = conclusion.anomaly
-    secrets = Secrets.of(seed, [observation, *serial])
+    secrets = secrets_of(seed, [observation, *serial])
     timeline = Timeline(observation, secrets, _adapter_of_library(observation))
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
     schedule = format_schedule(execution.schedule)

@@ -8,10 +8,10 @@ from fencepost.base.call_sites import CallStack, raising_stack
 from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Location, Role
 from fencepost.findings.locations import Locator
-from fencepost.findings.sql_text import abbreviated
+from fencepost.findings.secrets import Secrets
+from fencepost.findings.sql_text import shown
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
-from fencepost.races.secrets import Secrets
 from fencepost.schedules.executions import Action, Response, Wait
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.memory_locks import PAUSE_TEXT
@@ -45,7 +45,7 @@ class Timeline:
     """The statements of one execution. ``adapter`` is the path of a file whose lines are the last choice to show."""
 
     def __init__(self, observation: Observation, secrets: Secrets | None = None, adapter: str | None = None) -> None:
-        self.secrets = secrets or Secrets([])
+        self.secrets = secrets or Secrets()
         self._observation = observation
         self._actions = observation.execution.actions
         self._parts = list(_parts(self._actions))
@@ -96,7 +96,7 @@ class Timeline:
         return chosen
 
     def describe_request(self, text: str) -> str:
-        return shorten(abbreviated(self.secrets.conceal(text)), TEXT_WIDTH)
+        return shown(text, TEXT_WIDTH, self.secrets)
 
     def describe_response(self, response: Response) -> str:
         if response.error:

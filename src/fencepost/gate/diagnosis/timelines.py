@@ -14,6 +14,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Entry, Role
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.locations import Locator
+from fencepost.findings.sql_text import shown
 from fencepost.findings.traces import Access, Command, Event, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Episode, TrialEvidence
@@ -67,18 +68,18 @@ def timeline_of(
     # A probe that writes, such as a pop, changes what the next one returns.
     writing_probes = [evidence.printable(probe) for probe in counterfactuals.writing_probes(len(evidence.probes))]
     if writing_probes:
-        shown = "; ".join(" ".join([str(probe.call), *outcome(probe)]) for probe in writing_probes[-MAX_PROBES:])
+        calls = "; ".join(" ".join([str(probe.call), *outcome(probe)]) for probe in writing_probes[-MAX_PROBES:])
         ellipsis = "...; " if len(writing_probes) > MAX_PROBES else ""
-        entries.append(Entry(Role.NOTE, f"earlier probes of the final state: {ellipsis}{shown}"))
+        entries.append(Entry(Role.NOTE, f"earlier probes of the final state: {ellipsis}{calls}"))
     return entries
 
 
 def access_text(access: Access) -> str:
     match access:
         case Statement(sql):
-            return shorten(sql, TEXT_WIDTH)
+            return shown(sql, TEXT_WIDTH)
         case Command(words):
-            return shorten(" ".join(words), TEXT_WIDTH)
+            return shown(" ".join(words), TEXT_WIDTH)
         case FileOperation(FileAction.TRY_CREATE as action, name):
             return _with_short_names(f"{action.value} {name}, which exists")
         case FileOperation(action, name, destination):

@@ -5,10 +5,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 
+from fencepost.findings.sql_text import shown
 from fencepost.gate.violations.faults import Turn
 from fencepost.program.turns import END
 from fencepost.schedules.executions import Action, Execution, Wait
 from fencepost.storage.guard.addresses import ServerKind
+
+REQUEST_WIDTH = 160
 
 
 def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Turn, ...]:
@@ -24,7 +27,8 @@ def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Tu
         waits = _is_blocked(actions[last])
         if later:
             point, action = later[0]
-            turns.append(Turn(actor, point, action.request.text if action.request else "", waits))
+            request = shown(action.request.text, REQUEST_WIDTH) if action.request else ""
+            turns.append(Turn(actor, point, request, waits))
         else:
             turns.append(Turn(actor, END, waits=waits))
     return tuple(turns)

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from fencepost.base.text import counted, shorten
+from fencepost.base.text import counted
 from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.findings.diagnostics import Entry, Location, Role
-from fencepost.findings.sql_text import abbreviated
+from fencepost.findings.sql_text import shown
 from fencepost.gate.workers.history import CONTEXT_STATEMENTS, History, innermost
 from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.records import (
@@ -167,7 +167,7 @@ class _Writer:
         step = self._history.steps[position]
         location = self._history.location_at(position)
         if step.is_statement:
-            text = shorten(abbreviated(step.subject), STATEMENT_WIDTH)
+            text = shown(step.subject, STATEMENT_WIDTH)
             self.add(Role.ACCESS, text, step.worker, location)
         elif step.kind is WorkerFailpointKind.JOB_START:
             self._started_jobs.add((step.worker, step.subject))

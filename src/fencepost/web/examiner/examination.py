@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.base.text import one_line
-from fencepost.races.secrets import Secrets
+from fencepost.races.secrets import secrets_of
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
@@ -210,7 +210,7 @@ class Examination:
         recording = part.replayer.recording
         self._results.checked_invariants.update(set(recording.invariants) - testbed.excused.keys())
         for name, complaint in testbed.excused.items():
-            secrets = Secrets.of(testbed.seed, [])
+            secrets = secrets_of(testbed.seed, [])
             rows = "with rows that were changed for a race, " if testbed.contended else ""
             example = secrets.conceal(f"in {recording.test}, {rows}it {complaint}")
             self._results.excused_invariants.setdefault(name, example)

@@ -12,7 +12,7 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import end_with_parent
 from fencepost.base.text import add_secret
-from fencepost.races.secrets import Secrets
+from fencepost.races.secrets import secrets_in
 from fencepost.sandbox import kernel
 from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
@@ -146,7 +146,7 @@ class Examiner:
 def _conceal_secrets(results: Results, job: Job) -> None:
     """Remove secrets from the obstacles. An obstacle may quote an error, and that a row."""
     snapshots = [recording.snapshot for recording in job.requests]
-    secrets = Secrets((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
+    secrets = secrets_in((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
     for endpoint in results.endpoints.values():
         for obstacle in endpoint.obstacles:
             obstacle.args = (secrets.conceal(str(obstacle)),)

@@ -7,12 +7,13 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Self, cast
 
+from fencepost.findings.secrets import Secrets
 from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import EffectRules
 from fencepost.races.callbacks import Invariant
 from fencepost.races.normalization import Normalizer, State
 from fencepost.races.observations import Observation
-from fencepost.races.secrets import Secrets
+from fencepost.races.secrets import secrets_of
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
@@ -264,7 +265,7 @@ class RequestRun:
 
     @cached_property
     def secrets(self) -> Secrets:
-        return Secrets.of(self.testbed.seed, [self.observation])
+        return secrets_of(self.testbed.seed, [self.observation])
 
     @cached_property
     def statements(self) -> list[Statement]:

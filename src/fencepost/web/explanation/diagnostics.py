@@ -7,9 +7,9 @@ from fencepost.base.text import one_line
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
 from fencepost.findings.locations import location_of
+from fencepost.findings.secrets import Secrets
 from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import ExecutionVerdict, Problem
-from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit

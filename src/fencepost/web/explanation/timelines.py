@@ -7,7 +7,7 @@ from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Role
 from fencepost.findings.sql_text import outline
 from fencepost.races.anomalies import Conclusion
-from fencepost.races.secrets import Secrets
+from fencepost.races.secrets import secrets_of
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import Response
@@ -32,7 +32,7 @@ class RequestTimeline(Timeline):
 
     def __init__(self, run: RequestRun, correct: Sequence[RequestRun] = (), retry: Retry = Retry.BY_USER) -> None:
         # Only a correct run may have stored what this one has tried to write.
-        secrets = Secrets.of(run.testbed.seed, [each.observation for each in (run, *correct)])
+        secrets = secrets_of(run.testbed.seed, [each.observation for each in (run, *correct)])
         super().__init__(run.observation, secrets)
         self._fault = "gets an exception, and gives up" if retry is Retry.AFTER_EXCEPTION else "the process dies"
         self._run = run
