@@ -13,6 +13,7 @@ import pytest
 from fencepost.base.host.process_trees import is_alive
 from fencepost.storage.postgres.connection import Client
 from fencepost.storage.postgres.server import choose_server
+from fencepost.storage.sql.dialects import SQLITE
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Aborted
 from fencepost.web.execution import branches, replayer
@@ -118,7 +119,7 @@ def test_a_bug_in_the_recorder_is_reported_and_not_raised(monkeypatch):
     watcher = recorder.Recorder()
     unit = {"kind": None, "discovered": None, "before_checkpoint": lambda: None}
     with watcher.record(SimpleNamespace(**unit, endpoint="POST /a", is_expected_to_write=True, outcome=None)):
-        watcher.trace(SimpleNamespace(sql="", is_set_up=False))
+        watcher.trace(SimpleNamespace(sql="", dialect=SQLITE, is_set_up=False))
     with watcher.record(SimpleNamespace(**unit)):
         pass
     assert "ZeroDivisionError" in str(watcher.results.endpoints["POST /a"].obstacles)

@@ -10,7 +10,9 @@ from enum import Enum, auto
 
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Access, Command, FileAction, FileOperation, Statement
+from fencepost.storage.sql.commands import command_effects
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
+from fencepost.storage.sql.effects import ControlVerb
 from fencepost.storage.sql.summary import Verb, summarize_statements
 from fencepost.storage.sql.tokens import NotUnderstood, Token, TokenKind, split_statements
 
@@ -65,12 +67,11 @@ _SCHEMA_PRAGMAS = frozenset({"TABLE_INFO", "TABLE_XINFO", "USER_VERSION"})
 _ADVISORY_LOCK = re.compile(r"pg_(try_)?advisory_(?P<releases>un)?lock")  # those held by a session
 _ADVISORY = "an advisory lock"  # its key is usually a parameter, which is not recorded
 _BOUNDARIES = {
-    "BEGIN": Boundary.BEGIN,
-    "START": Boundary.BEGIN,
-    "COMMIT": Boundary.COMMIT,
-    "END": Boundary.COMMIT,
-    "ROLLBACK": Boundary.ROLLBACK,
-    "ABORT": Boundary.ROLLBACK,
+    ControlVerb.BEGIN: Boundary.BEGIN,
+    ControlVerb.BEGIN_IMMEDIATE: Boundary.BEGIN,
+    ControlVerb.BEGIN_EXCLUSIVE: Boundary.BEGIN,
+    ControlVerb.COMMIT: Boundary.COMMIT,
+    ControlVerb.ROLLBACK: Boundary.ROLLBACK,
 }
 
 
@@ -96,21 +97,26 @@ def _impact_of_sql(sql: str, dialect: Dialect) -> Impact:
 def _impact_of_statement(tokens: list[Token], dialect: Dialect) -> Impact:
     words = [token.text.upper() if token.kind is not TokenKind.STRING else "" for token in tokens]
     verb = words[0]
-    if verb in _BOUNDARIES:
-        is_to_savepoint = "TO" in words
-        return Impact(boundary=None if is_to_savepoint else _BOUNDARIES[verb])
-    if verb == "SAVEPOINT":
-        return Impact(savepoint=words[-1])
-    if verb == "RELEASE":
-        return Impact(released_savepoint=words[-1])
+    if command := command_effects(tokens):
+        return _impact_of_control(command.controls[0].verb, words[-1]) if command.controls else Impact()
     if verb in ("CREATE", "ALTER", "DROP"):
         # With IF NOT EXISTS, the statement usually changes nothing.
         return Impact() if {"IF", "EXISTS"} <= set(words) else Impact(writes=frozenset({SCHEMA}))
     if verb == "PRAGMA" and not _SCHEMA_PRAGMAS.isdisjoint(words):
         return Impact(writes=frozenset({SCHEMA})) if "=" in words else Impact(reads=frozenset({SCHEMA}))
-    if verb in ("LOCK", "PRAGMA", "SET", "SHOW"):
+    if verb in ("LOCK", "PRAGMA", "SET"):
         return Impact()
     return _impact_of_query(tokens, dialect)
+
+
+def _impact_of_control(verb: ControlVerb, last_word: str) -> Impact:
+    return Impact(
+        boundary=_BOUNDARIES.get(verb),
+        savepoint=last_word if verb is ControlVerb.SAVEPOINT else None,
+        released_savepoint=last_word if verb is ControlVerb.RELEASE else None,
+        releases=frozenset({_ADVISORY} if verb is ControlVerb.UNLOCK_ALL else ()),
+        is_unknown=verb is ControlVerb.FETCH,
+    )
 
 
 def _impact_of_query(tokens: list[Token], dialect: Dialect) -> Impact:
@@ -161,6 +167,9 @@ _OTHER_WRITING_COMMANDS = frozenset(
         *("BZPOPMAX", "BZPOPMIN", "ZINCRBY", "ZPOPMAX", "ZPOPMIN", "ZREM", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE"),
         *("XACK", "XADD", "XAUTOCLAIM", "XCLAIM", "XDEL", "XTRIM"),
     }
+)
+WRITING_COMMANDS = (
+    _OVERWRITING_COMMANDS | _MOVING_COMMANDS | _DELETING_COMMANDS | _SCRIPT_COMMANDS | _OTHER_WRITING_COMMANDS
 )
 _COMMAND_BOUNDARIES = {"MULTI": Boundary.BEGIN, "EXEC": Boundary.COMMIT, "DISCARD": Boundary.ROLLBACK}
 

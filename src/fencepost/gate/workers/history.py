@@ -11,6 +11,7 @@ from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.deployment.statement_labels import is_subscription
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.locations import Locator, location_of
+from fencepost.gate.diagnosis.impacts import WRITING_COMMANDS
 from fencepost.gate.workers.records import (
     Exited,
     FaultRecord,
@@ -22,6 +23,8 @@ from fencepost.gate.workers.records import (
     ThreadDied,
     UncaughtError,
 )
+from fencepost.storage.sql.dialects import POSTGRES
+from fencepost.storage.sql.summary import summarize
 
 CONTEXT_STATEMENTS = 4  # enough for a transaction that claims a job: BEGIN, SELECT, UPDATE, COMMIT
 TIME_OR_ID = re.compile(r"[0-9a-f-]*\d[0-9a-f-]*")  # what may differ between two polls of a worker
@@ -86,7 +89,7 @@ class History:
         for end, record in enumerate(self.records):
             if isinstance(record, Overwrote):
                 steps = [(position, step) for position, step in self.steps.items() if position < end]
-                own = [position for position, step in steps if step.worker == record.worker and step.may_write]
+                own = [position for position, step in steps if step.worker == record.worker and _may_write(step)]
                 return max(own, default=None)
         return None
 
@@ -200,3 +203,10 @@ class History:
 def innermost(stack: CallStack) -> Location | None:
     """Return the innermost line of a stack, unless it is empty."""
     return location_of(stack[0]) if stack else None
+
+
+def _may_write(step: Step) -> bool:
+    """A statement is SQL, a file operation such as ``os.rename a b``, or commands of Redis such as ``MULTI; DEL``."""
+    names = {part.partition(" ")[0].upper() for part in step.subject.split("; ")}
+    is_other_write = step.subject.startswith("os.") or not names.isdisjoint(WRITING_COMMANDS)
+    return step.is_statement and (is_other_write or summarize(step.subject, POSTGRES).may_write)

@@ -55,10 +55,6 @@ class Step(Record):
     def is_commit(self) -> bool:
         return self.is_statement and self.subject.upper().startswith("COMMIT")
 
-    @property
-    def may_write(self) -> bool:
-        return self.is_statement and not self.subject.upper().startswith(("BEGIN", "COMMIT", "ROLLBACK", "SELECT"))
-
 
 @dataclass(frozen=True)
 class Started(Record):

@@ -40,6 +40,11 @@ class Summary:
     overwrites: bool = False
     """Whether it may replace the values of existing rows, as an UPDATE or an upsert does."""
 
+    @property
+    def may_write(self) -> bool:
+        """Whether it may change rows, other than through the functions in ``calls``."""
+        return any(access.verb is not Verb.SELECT for access in self.accesses)
+
 
 def _words(*texts: str) -> frozenset[Token]:
     return frozenset(Token(TokenKind.WORD, text) for text in texts)

@@ -14,6 +14,7 @@ import pytest
 from fencepost.base.patching.imports import ModulePatch
 from fencepost.base.private import UnsupportedRelease, patched_on_import
 from fencepost.races.values import error_text
+from fencepost.storage.sql.summary import summarize
 from fencepost.web.adapters.direct import django_views, named
 from fencepost.web.adapters.direct.callees import Owner
 from fencepost.web.adapters.direct.rewriting import CallWatch
@@ -118,10 +119,10 @@ class Recorder:
         if statement.is_set_up or self._is_paused():
             return
         current = self._current_trace()
-        if _is_write(statement) and getpid() == self._pid:
-            with self._reporting_failure(None):
-                if stray := self._stray_trace(is_within_unit=current is not None):
-                    self._list_as_unexamined(stray, statement)
+        with self._reporting_failure(None):
+            is_write = getpid() == self._pid and summarize(statement.sql, statement.dialect).may_write
+            if is_write and (stray := self._stray_trace(is_within_unit=current is not None)):
+                self._list_as_unexamined(stray, statement)
         if current is None:
             return
         for trace in current.with_outer:
@@ -307,7 +308,3 @@ def _may_leave_flush_to_caller(unit: Unit, trace: RequestTrace) -> bool:
     if trace.has_own_writes or trace.outer or unit.outcome is None:
         return False
     return unit.kind.has_caller and unit.outcome.ending is Ending.ACCEPTED and unit.intent is not Intent.READ
-
-
-def _is_write(statement: OrmStatement) -> bool:
-    return statement.sql.lstrip().upper().startswith(("INSERT", "UPDATE", "DELETE"))

@@ -8,7 +8,7 @@ from itertools import dropwhile
 
 from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.races.values import error_text
-from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
+from fencepost.storage.sql.dialects import POSTGRES
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.stacks import request_stack
@@ -142,7 +142,7 @@ class RequestTrace:
 
     def note_flush(self, statement: OrmStatement) -> None:
         """Take note of the first statement after the unit. No flush has written its changes yet."""
-        self._dialect = _dialect_of(statement)
+        self._dialect = statement.dialect
         # The lines that have made the changes are not known, so the writes of no caller can be taken for these.
         stack = (CallSite(self.discovered.path, 0, self.discovered.name),) if self.discovered else ()
         self._uses.update(Use(verb, self._dialect.fold(table), stack) for verb, table in self._unflushed)
@@ -172,7 +172,7 @@ class RequestTrace:
                 self.snapshot = take_snapshot(statement.connection, statement.vendor)
 
     def _accesses_of(self, statement: OrmStatement) -> frozenset[TableAccess]:
-        self._dialect = _dialect_of(statement)
+        self._dialect = statement.dialect
         summary = summarize(statement.sql, self._dialect)
         if not summary.calls or self._dialect is not POSTGRES:
             return summary.accesses
@@ -208,8 +208,3 @@ class RequestTrace:
 @functools.lru_cache(maxsize=4096)
 def _has_lock(sql: str) -> bool:
     return bool(_LOCK.search(sql.upper()))
-
-
-def _dialect_of(statement: OrmStatement) -> Dialect:
-    # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
-    return POSTGRES if statement.vendor == "postgresql" else SQLITE

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from fencepost.base.call_sites import CallStack
+from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.recordings import OrmName, Snapshot
 from fencepost.web.data.schemas import OrmSchema
@@ -35,6 +36,11 @@ class OrmStatement:
     """Whether it flushes changes that were pending before the current unit began."""
     is_for_update: Callable[[], bool] = lambda: False
     """Tells whether the query asks for a lock on its rows. For SQLite, the ORMs leave that out of ``sql``."""
+
+    @property
+    def dialect(self) -> Dialect:
+        # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
+        return POSTGRES if self.vendor == "postgresql" else SQLITE
 
 
 Trace = Callable[[OrmStatement], None]
