@@ -9,6 +9,7 @@
 """
 
 from enum import Enum, StrEnum, auto
+from typing import Self
 
 
 class Severity(StrEnum):
@@ -27,8 +28,30 @@ class Severity(StrEnum):
         return list(Severity).index(self)
 
 
+class Family(Enum):
+    """What a kind says about its bug, and so what identifies the bug from one run to the next."""
+
+    CAUSE = auto()
+    """It names what the code does wrong at the location of the finding."""
+    GENERAL = auto()
+    """It only says in which circumstances something went wrong."""
+    WORKER = auto()
+    """It names what happens to a job. The location is where a fault struck, and many faults show the same bug."""
+
+
 class Kind(StrEnum):
     """What went wrong. A specific kind needs evidence in the recorded history; without it, a general one is used."""
+
+    _value_: str
+    severity: Severity
+    family: Family
+
+    def __new__(cls, label: str, severity: Severity = Severity.HIGH, family: Family = Family.CAUSE) -> Self:
+        kind = str.__new__(cls, label)
+        kind._value_ = label
+        kind.severity = severity
+        kind.family = family
+        return kind
 
     # Concurrent calls
     LOST_UPDATE = "lost-update"
@@ -43,8 +66,8 @@ class Kind(StrEnum):
     """A call reads twice, and another call writes in between."""
     EARLY_RECOVERY = "early-recovery"
     """``open`` recovers work that another process is still doing."""
-    RACE_CONDITION = "race-condition"
-    """General: concurrent calls do something that no sequential order of them does."""
+    RACE_CONDITION = "race-condition", Severity.HIGH, Family.GENERAL
+    """Concurrent calls do something that no sequential order of them does."""
 
     # A fault during or after a call
     PARTIAL_WRITE = "partial-write"
@@ -53,10 +76,10 @@ class Kind(StrEnum):
     """A call reports success, but its write is not stored."""
     DUPLICATE_WRITE = "duplicate-write"
     """One call takes effect twice."""
-    LOCK_NOT_RELEASED = "lock-not-released"
+    LOCK_NOT_RELEASED = "lock-not-released", Severity.MEDIUM
     """A lock is still held, or a transaction still open, after its call has ended."""
-    FAILED_RECOVERY = "failed-recovery"
-    """General: after a fault, a call or the stored state is wrong."""
+    FAILED_RECOVERY = "failed-recovery", Severity.HIGH, Family.GENERAL
+    """After a fault, a call or the stored state is wrong."""
 
     # The functions in EFFECTS
     ORPHANED_EFFECT = "orphaned-effect"
@@ -71,55 +94,42 @@ class Kind(StrEnum):
     """Calls that are correct with a steady clock are not if daylight saving time changes, or the clock is set back."""
 
     # Any call
-    WRONG_RESULT = "wrong-result"
-    """General: without any fault or concurrency, a call or the stored state differs from the model."""
+    WRONG_RESULT = "wrong-result", Severity.HIGH, Family.GENERAL
+    """Without any fault or concurrency, a call or the stored state differs from the model."""
     CHANGED_RESULT = "changed-result"
     """The results differ from the baseline that ``--keep`` saved."""
     BROKEN_GUARANTEE = "broken-guarantee"
     """A lease queue breaks one of the guarantees of ``QueueGuarantees``."""
     CONTRACT_VIOLATION = "contract-violation"
     """A solution of an exercise violates a clause of its contract."""
-    HANG = "hang"
+    HANG = "hang", Severity.MEDIUM
     """A call does not return."""
-    PROCESS_EXIT = "process-exit"
+    PROCESS_EXIT = "process-exit", Severity.MEDIUM
     """A call, or a worker, exits its process unexpectedly."""
-    RESOURCE_LEAK = "resource-leak"
+    RESOURCE_LEAK = "resource-leak", Severity.LOW
     """A task, a thread or a server session is still running after all handles have been closed."""
 
     # Whole workers
-    JOB_LOST = "job-lost"
+    JOB_LOST = "job-lost", Severity.HIGH, Family.WORKER
     """A job never runs to completion."""
-    JOB_DUPLICATED = "job-duplicated"
+    JOB_DUPLICATED = "job-duplicated", Severity.HIGH, Family.WORKER
     """A job runs more often than the queue guarantees."""
-    JOB_DELAYED = "job-delayed"
+    JOB_DELAYED = "job-delayed", Severity.MEDIUM, Family.WORKER
     """A job stays claimed by a worker that is not running it, or waits behind one that keeps failing."""
-    EARLY_RETRY = "early-retry"
+    EARLY_RETRY = "early-retry", Severity.MEDIUM, Family.WORKER
     """A job that has failed is started again before its back-off has ended."""
-    STALE_WRITE = "stale-write"
+    STALE_WRITE = "stale-write", Severity.HIGH, Family.WORKER
     """A worker whose lease has expired overwrites or prevents the result of its successor."""
-    SLOW_SHUTDOWN = "slow-shutdown"
+    SLOW_SHUTDOWN = "slow-shutdown", Severity.MEDIUM, Family.WORKER
     """A worker is still running when the grace period after its stop signal ends."""
-    WORKER_STALLED = "worker-stalled"
+    WORKER_STALLED = "worker-stalled", Severity.MEDIUM, Family.WORKER
     """A worker stays alive after a broken connection, but takes no more jobs."""
-    LEFTOVER_DATA = "leftover-data"
+    LEFTOVER_DATA = "leftover-data", Severity.LOW, Family.WORKER
     """All jobs have completed, but the storage still shows one as pending."""
 
     @property
-    def severity(self) -> Severity:
-        match self:
-            case Kind.RESOURCE_LEAK | Kind.LEFTOVER_DATA:
-                return Severity.LOW
-            case Kind.LOCK_NOT_RELEASED | Kind.HANG | Kind.PROCESS_EXIT:
-                return Severity.MEDIUM
-            case Kind.JOB_DELAYED | Kind.EARLY_RETRY | Kind.SLOW_SHUTDOWN | Kind.WORKER_STALLED:
-                return Severity.MEDIUM
-            case _:
-                return Severity.HIGH
-
-    @property
     def is_general(self) -> bool:
-        """Whether this kind only says in which circumstances something went wrong."""
-        return self in (Kind.RACE_CONDITION, Kind.FAILED_RECOVERY, Kind.WRONG_RESULT)
+        return self.family is Family.GENERAL
 
 
 class Symptom(StrEnum):

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Diagnostic
-from fencepost.findings.kinds import Kind, Trigger
-from fencepost.gate.report.keys import WORKER_KINDS, merged_kind
+from fencepost.findings.kinds import Family, Kind, Trigger
+from fencepost.gate.report.keys import merged_kind
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Finding, Reproduction, Status
 
@@ -74,7 +74,7 @@ def _cause(outcome: CheckOutcome) -> Hashable:
     diagnostic = result.finding.diagnostic
     if result.finding.framework:
         return outcome.file, result.finding.framework
-    if diagnostic.kind in WORKER_KINDS:
+    if diagnostic.kind.family is Family.WORKER:
         return outcome.file, diagnostic.kind
     if diagnostic.location:
         return outcome.file, diagnostic.guarantee or merged_kind(diagnostic.kind), _function(diagnostic)

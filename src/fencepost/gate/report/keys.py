@@ -4,24 +4,12 @@ from pathlib import Path
 
 from fencepost.findings.accepted import Key, place_of
 from fencepost.findings.diagnostics import Diagnostic
-from fencepost.findings.kinds import Kind
+from fencepost.findings.kinds import Family, Kind
 from fencepost.gate.results import Check
-
-# The location of these findings is where the fault struck, and a fault at many points shows the same bug.
-WORKER_KINDS = (
-    Kind.JOB_LOST,
-    Kind.JOB_DUPLICATED,
-    Kind.JOB_DELAYED,
-    Kind.EARLY_RETRY,
-    Kind.STALE_WRITE,
-    Kind.SLOW_SHUTDOWN,
-    Kind.WORKER_STALLED,
-    Kind.LEFTOVER_DATA,
-)
 
 
 def key_of(diagnostic: Diagnostic, check: Check, project: Path) -> Key:
-    if diagnostic.kind in WORKER_KINDS:
+    if diagnostic.kind.family is Family.WORKER:
         place = check.technique
     else:
         place = place_of(diagnostic.location, project) if diagnostic.location else check.name

@@ -35,18 +35,8 @@ _STATUS_VALUES = {
 }
 _NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
 
-# The value of "harm" ranks the findings about whole workers. It is 0 for a lost job, and for all other findings.
+# The value of "harm" ranks the findings about whole workers, from 1 to 3. It is 0 for a lost job, and for all others.
 _WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "raised", "together"})
-_WORKER_RANKS = {
-    Kind.JOB_DUPLICATED: 1,
-    Kind.STALE_WRITE: 1,
-    Kind.JOB_DELAYED: 2,
-    Kind.EARLY_RETRY: 2,
-    Kind.SLOW_SHUTDOWN: 2,
-    Kind.PROCESS_EXIT: 2,
-    Kind.WORKER_STALLED: 2,
-    Kind.LEFTOVER_DATA: 3,
-}
 
 # An error has the same keys as a finding.
 _NO_FINDING: JsonObject = {
@@ -166,7 +156,7 @@ def _encode_failure(outcome: CheckOutcome) -> JsonObject:
         "verdict": _STATUS_VALUES[result.status],
         "headline": result.message,
         **(_encode_finding(result.finding, outcome.check.technique) if result.finding else _NO_FINDING),
-        "program": (result.finding and result.finding.script) or standalone(result.reproducer),
+        "program": outcome.standalone_reproducer or standalone(result.reproducer),
         "did": result.stats.by_key(),
         "seconds": result.seconds,
         "timed_out": "",  # always empty, but readers may rely on the key
@@ -179,6 +169,7 @@ def _encode_failure(outcome: CheckOutcome) -> JsonObject:
 
 def _encode_finding(finding: Finding, technique: str) -> JsonObject:
     diagnostic = finding.diagnostic
+    has_rank = technique in _WORKER_TECHNIQUES and diagnostic.kind is not Kind.JOB_LOST
     return {
         "kind": diagnostic.kind.value,
         "guarantee": diagnostic.guarantee or None,
@@ -190,7 +181,7 @@ def _encode_finding(finding: Finding, technique: str) -> JsonObject:
         "hints": finding.hints,
         "followed": finding.followed_variant or "",
         "script": finding.script,
-        "harm": _WORKER_RANKS.get(diagnostic.kind, 0) if technique in _WORKER_TECHNIQUES else 0,
+        "harm": diagnostic.kind.severity.rank + 1 if has_rank else 0,
         "undisturbed": finding.without_fault,
         "lanes": [[_NO_ACTOR if entry.actor is None else entry.actor, entry.text] for entry in diagnostic.timeline],
         "rows": [[row.actual, row.expected] for row in finding.state],

@@ -24,10 +24,11 @@ _VIEW_CALLERS = frozenset(
     }
 )
 """The functions at which a stack ends. Further out, there is only middleware that has passed the request on."""
-_FRAMEWORKS = frozenset(
+FRAMEWORKS = frozenset(
     {"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"}
     | {"celery", "click", "django_tasks", "dramatiq", "huey", "rq"}
 )
+"""The packages whose lines are left out. They include those of all queues."""
 _FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", sqlalchemy_private.FLUSH))
 """The frames that call a listener for all flushes, as for an audit log. Its lines are the same at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")
@@ -61,7 +62,7 @@ def request_stack() -> CallStack:
         if (callee, function) == _FLUSH_EVENT:
             sites.clear()
         callee = function
-        if is_under_test(frame) and module.partition(".")[0] not in _FRAMEWORKS:
+        if is_under_test(frame) and module.partition(".")[0] not in FRAMEWORKS:
             sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
         elif module not in _LANDMARK_MODULES and code.co_filename == path:
             _irrelevant_paths.add(code.co_filename)

@@ -4,8 +4,10 @@ import functools
 import glob
 import os
 import re
+import sys
+from types import FrameType
 
-from fencepost.base.call_sites import INSTALLED_PACKAGES
+from fencepost.base.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY, is_under_test
 from fencepost.findings.paths import installed_path, path_within
 
 PROJECT_DIRECTORY = os.path.abspath(os.curdir)
@@ -23,6 +25,19 @@ def is_library_file(path: str) -> bool:
         return False
     name = glob.escape(_name_of(path))
     return not any(glob.glob(pattern, root_dir=PROJECT_DIRECTORY) for pattern in (name, f"*/{name}"))
+
+
+def is_project_module(name: str) -> bool:
+    """Return whether an imported module is the project's own. A lazy module is not loaded for that."""
+    path = getattr(sys.modules.get(name), "__dict__", {}).get("__file__")
+    if not isinstance(path, str):
+        return False
+    is_standard = path.startswith(STANDARD_LIBRARY) and INSTALLED_PACKAGES not in path
+    return not (is_standard or is_library_file(path))
+
+
+def is_project_frame(frame: FrameType) -> bool:
+    return is_under_test(frame) and not is_library_file(frame.f_code.co_filename)
 
 
 @functools.cache

@@ -10,7 +10,8 @@ from fencepost.web.adapters.frameworks import flask, starlette
 from fencepost.web.adapters.orms import django as django_orm
 from fencepost.web.adapters.orms import sqlalchemy
 from fencepost.web.adapters.orms.base import Trace
-from fencepost.web.adapters.tasks import celery, commands, django_tasks, dramatiq, huey, rq
+from fencepost.web.adapters.tasks import commands
+from fencepost.web.adapters.tasks.registry import QUEUES
 from fencepost.web.data.units import Record
 from fencepost.web.recording import redis
 from fencepost.web.recording.traces import RequestTrace
@@ -22,7 +23,7 @@ def hooks_for(
     """Yield the hooks into the frameworks, the queues, the ORMs and the clients of Redis, each with its module."""
     for framework in (django_requests, flask, starlette):
         yield framework.MODULE, functools.partial(framework.hook, record)
-    for adapter in (celery, commands, django_tasks, dramatiq, huey, rq):
+    for adapter in (commands, *QUEUES):
         for module in adapter.MODULES:
             yield module, functools.partial(adapter.hook, record)
     for orm in (django_orm, sqlalchemy):

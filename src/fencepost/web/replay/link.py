@@ -15,7 +15,7 @@ from fencepost.sandbox.tripwires import Tripwire
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.obstacles import Blocked, BlockedImport, NotExamined, UnsupportedStack
-from fencepost.web.data.project import PROJECT_DIRECTORY
+from fencepost.web.data.project import PROJECT_DIRECTORY, is_library_file
 from fencepost.web.data.units import Message
 from fencepost.web.replay.messages import Crash, InjectedError, Keeping, Retrying, Taking
 
@@ -77,7 +77,7 @@ class ExaminerLink:
 
     def give_up(self, reason: str, kind: type[NotExamined] = NotExamined) -> NoReturn:
         """End the replay. The application could catch an exception, and try another way."""
-        sites = sorted(request_stack(), key=lambda site: INSTALLED_PACKAGES in site.path)
+        sites = sorted(request_stack(), key=lambda site: is_library_file(site.path))
         if sites:
             path = sites[0].path.rpartition(INSTALLED_PACKAGES)[2].removeprefix(f"{PROJECT_DIRECTORY}/")
             reason = f"{reason} ({path}:{sites[0].line})"

@@ -44,7 +44,7 @@ from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.invariants import Invariants, check
 from fencepost.web.replay.limits import tether
 from fencepost.web.replay.link import RelayedBroker
-from fencepost.web.replay.locks import answer_probes, share_huey_locks
+from fencepost.web.replay.locks import answer_probes
 from fencepost.web.replay.messages import (
     CreateTables,
     Executing,
@@ -170,7 +170,6 @@ class ForkServer:
         apply_edits(setup.edits)
         report_effects(link, setup.effects)
         share_caches(link, self._request_time, has_redis=setup.has_redis)
-        share_huey_locks(link)
         answer_probes(link)
         relay_redis(link, self._request_time)
         self._overlay = Overlay(setup.scratch)

@@ -3,12 +3,11 @@
 import contextlib
 import functools
 import inspect
-import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from fencepost.base.call_sites import INSTALLED_PACKAGES, raising_stack
+from fencepost.base.call_sites import raising_stack
 from fencepost.base.patching.attributes import patched
 from fencepost.races.refusals import is_deliberate
 from fencepost.races.values import error_text
@@ -125,8 +124,3 @@ def recording(
 
 def recording_method(owner: type, name: str, describe: Describe, record: Record) -> patched:
     return patched(owner, name, recording(getattr(owner, name), describe, record))
-
-
-def is_of_project(module: str) -> bool:
-    path = getattr(sys.modules.get(module), "__file__", None)
-    return isinstance(path, str) and INSTALLED_PACKAGES not in path

@@ -5,13 +5,14 @@ import functools
 import importlib
 import inspect
 import socket
-from collections.abc import Iterator, Mapping, Sequence
+import uuid
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("celery.app.task",)
@@ -178,3 +179,44 @@ def _keeping_request(task: Any) -> patched:
     """
     push = task.push_request
     return patched(task, "push_request", lambda *arguments, **fields: push(*arguments, **vars(task.request) | fields))
+
+
+def loader(task: Any, /, args: Any = None, kwargs: Any = None, *_: object, **options: Any) -> Callable[[], Call] | None:
+    """Return the ``load`` of an ``Outbox`` for a call of ``apply_async``."""
+    if task is None or options.get("countdown") or options.get("eta"):
+        return None
+    request = {"id": options.get("task_id"), "headers": options.get("headers")}
+    return functools.partial(call_of, task, tuple(args or ()), dict(kwargs or {}), **request)
+
+
+def _enqueue(
+    outbox: Outbox, name: str, task: Any, /, args: Any = None, kwargs: Any = None, *_: object, **options: Any
+) -> object:
+    """Report a task with a fixed id. The request may store that id, by which the task then finds its row."""
+    options["task_id"] = options.get("task_id") or str(uuid.uuid4())
+    return outbox.enqueue(name, args, kwargs, task_id=options["task_id"], load=loader(task, args, kwargs, **options))
+
+
+def _stub_tasks(outbox: Outbox, module: Any) -> None:
+    def apply_async(task: Any, *arguments: Any, **options: Any) -> object:
+        return _enqueue(outbox, task.name, task, *arguments, **options)
+
+    outbox.patch(module, module.Task, "apply_async", apply_async)
+
+
+def _stub_apps(outbox: Outbox, module: Any) -> None:
+    def send_task(app: Any, name: str, *arguments: Any, **options: Any) -> object:
+        return _enqueue(outbox, name, registered(app, name), *arguments, **options)
+
+    outbox.patch(module, module.Celery, "send_task", send_task)
+
+
+def _stub_workflows(outbox: Outbox, canvas: Any) -> None:
+    def apply_async(workflow: Any, *_: object, **__: object) -> object:
+        return outbox.enqueue(workflow.task)
+
+    for workflow in (canvas._chain, canvas.group, canvas.chord):  # noqa: SLF001 - `a | b` makes a `_chain`
+        outbox.patch(canvas, workflow, "apply_async", apply_async)
+
+
+STUBS = {"celery.app.task": _stub_tasks, "celery.app.base": _stub_apps, "celery.canvas": _stub_workflows}

@@ -6,7 +6,8 @@ import inspect
 import sys
 from typing import Any
 
-from fencepost.web.adapters.tasks.base import Call, is_of_project, recording_method
+from fencepost.web.adapters.tasks.base import Call, recording_method
+from fencepost.web.data.project import is_project_module
 from fencepost.web.data.units import Delivery, Record, UnitKind
 
 MODULES = ("django.core.management.base", "click.core")
@@ -25,7 +26,7 @@ def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]
 
 def _describe_django(command: Any, /, *args: object, **options: object) -> Call | None:
     module = type(command).__module__
-    if not is_of_project(module):  # such as `migrate`
+    if not is_project_module(module):  # such as `migrate`
         return None
     # Not `command.execute`: the checkpoint is already within any override of that.
     execute = sys.modules["django.core.management.base"].BaseCommand.execute
@@ -35,7 +36,7 @@ def _describe_django(command: Any, /, *args: object, **options: object) -> Call 
 
 def _describe_click(command: Any, context: Any) -> Call | None:
     is_group = hasattr(command, "list_commands")
-    if is_group or command.callback is None or not is_of_project(inspect.unwrap(command.callback).__module__):
+    if is_group or command.callback is None or not is_project_module(inspect.unwrap(command.callback).__module__):
         return None
     run = functools.partial(sys.modules["click.core"].Command.invoke, command, context)
     return Call(UnitKind.COMMAND, str(command.name), run, _DELIVERY)

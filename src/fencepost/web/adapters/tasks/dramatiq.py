@@ -12,7 +12,7 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("dramatiq.actor",)
@@ -106,3 +106,16 @@ def _run(actor: Any, args: Sequence[object], kwargs: Mapping[str, object]) -> No
     result = function(*args, **kwargs)
     if inspect.iscoroutine(result):
         run_in_new_loop(result, copy_context())
+
+
+def _stub(outbox: Outbox, module: Any) -> None:
+    def send_with_options(actor: Any, *, delay: Any = None, **options: Any) -> Any:
+        message = actor.message_with_options(**options)
+        load = None if delay else functools.partial(call_of, message.asdict())
+        outbox.enqueue(actor.actor_name, message.args, message.kwargs, load=load)
+        return message
+
+    outbox.patch(module, module.Actor, "send_with_options", send_with_options)
+
+
+STUBS = {"dramatiq.actor": _stub}

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import importlib
 import inspect
+import operator
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
@@ -11,7 +12,7 @@ from fencepost.base.heap import instances_of
 from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
-from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("huey.api",)
@@ -110,3 +111,45 @@ def _retry_after(error: Exception, task: Any) -> Any:
     patch_permanently(huey, "add_schedule", enqueued.append)
     huey.execute(stand_in)
     return stand_in if enqueued else None
+
+
+def _stub(outbox: Outbox, module: Any) -> None:
+    def enqueue(queue: Any, task: Any) -> object:
+        if not isinstance(task, module.Task):  # a group of them
+            return outbox.enqueue(type(task).__name__)
+        load = None if task.eta else functools.partial(call_of, queue.name, queue.serialize_task(task))
+        return outbox.enqueue(task.name, task.args, task.kwargs, task_id=task.id, load=load)
+
+    outbox.patch(module, module.Huey, "enqueue", enqueue)
+    _share_locks(outbox, module)
+
+
+def _share_locks(outbox: Outbox, module: Any) -> None:
+    """In a test, Huey has its locks in memory, of which each replay has a private copy."""
+    key_of = operator.attrgetter("_key")  # the name of a lock is not public
+
+    def acquire(lock: Any) -> bool:
+        if outbox.is_locked("acquire", "huey", key_of(lock)):
+            raise module.TaskLockedException(f"unable to acquire lock {key_of(lock)}")
+        outbox.set_locked("huey", key_of(lock), is_held=True)
+        return True
+
+    def release(lock: Any, *_: object) -> None:
+        outbox.is_locked("release", "huey", key_of(lock))
+        outbox.set_locked("huey", key_of(lock), is_held=False)
+
+    def enter(lock: Any) -> Any:
+        acquire(lock)
+        return lock
+
+    def is_locked(lock: Any) -> bool:
+        return outbox.is_locked("is_locked", "huey", key_of(lock))
+
+    patch_permanently(module.TaskLock, "__enter__", enter)
+    patch_permanently(module.TaskLock, "__exit__", release)
+    others = {"acquire": acquire, "clear": release, "release": release, "is_locked": is_locked, "locked": is_locked}
+    for name, method in others.items():
+        patch_permanently(module.TaskLock, name, method, create=True)  # older releases lack it
+
+
+STUBS = {"huey.api": _stub}

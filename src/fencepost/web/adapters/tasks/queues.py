@@ -14,14 +14,14 @@ Invariants
 import contextlib
 import pickle
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from posix import urandom  # tests may replace `uuid.uuid4`
-from typing import Any
+from typing import Any, Protocol
 
 from fencepost.web.adapters.tasks.base import RETURNS, Call
 from fencepost.web.data.obstacles import NotExamined
-from fencepost.web.data.units import Broker, Ending, Message, Outcome, Production, Reason
+from fencepost.web.data.units import Broker, Ending, Message, Outcome, Production, Reason, Unit
 
 MAX_ATTEMPTS = 25
 """The limit for a task that is retried forever. The highest default is that of Dramatiq, with 21 attempts."""
@@ -29,6 +29,33 @@ MAX_IMMEDIATE_RETRIES = 2
 """How many retries count as immediate. Without a limit, a task would spin while the other replay is paused."""
 
 _POSTPONED = Outcome(Ending.REFUSED, "is retried later", reason=Reason.POSTPONED)
+
+
+class Outbox(Protocol):
+    """What the ``STUBS`` of an adapter call in a replay, so that a task is reported, and neither run nor published."""
+
+    def patch(self, module: Any, owner: Any, name: str, method: Callable[..., Any]) -> None:
+        """Replace a method of a class in this module, unless the test has mocked it."""
+
+    def enqueue(
+        self,
+        name: str,
+        args: Iterable[object] | None = None,
+        kwargs: Mapping[str, object] | None = None,
+        *,
+        task_id: str | None = None,
+        load: Callable[[], Unit] | None = None,
+    ) -> object:
+        """Report a task, and return a stand-in for its result.
+
+        If a worker may start the task at once, ``load`` makes its call in another fork, so it has to be picklable.
+        """
+
+    def is_locked(self, operation: str, queue: str, name: str) -> bool:
+        """Take a step that uses a lock of a queue, which all replays share. Return whether the lock is held."""
+
+    def set_locked(self, queue: str, name: str, *, is_held: bool) -> None:
+        """Change the lock within the step that ``is_locked`` has begun."""
 
 
 @dataclass

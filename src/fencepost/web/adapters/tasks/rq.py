@@ -12,7 +12,7 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.event_loops import run_in_new_loop
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
-from fencepost.web.adapters.tasks.queues import DeliveryAttempt, QueuedCall
+from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
 MODULES = ("rq.job",)
@@ -37,7 +37,7 @@ def call_of(name: str, args: Sequence[object], kwargs: Mapping[str, object], **a
     return _call(SimpleNamespace(func_name=name, perform=perform, save_meta=None, data=None, **attributes))
 
 
-def state_of(job: Any) -> dict[str, Any]:
+def _state_of(job: Any) -> dict[str, Any]:
     """Return what a job takes from one attempt to the next. Older releases lack some of it."""
     names = ("meta", "number_of_retries", "retries_left", "retry_intervals")
     return {name: getattr(job, name) for name in names if hasattr(job, name)}
@@ -75,12 +75,12 @@ def _deliver(job: Any, attempt: DeliveryAttempt) -> None:
     except Exception:
         if job.retries_left:
             job.retries_left -= 1
-            attempt.retry(is_delayed=any(job.retry_intervals or ()), **state_of(job))
+            attempt.retry(is_delayed=any(job.retry_intervals or ()), **_state_of(job))
         raise
     if isinstance(result, importlib.import_module("rq.job").Retry) and hasattr(job, "number_of_retries"):
         job.number_of_retries = (job.number_of_retries or 0) + 1
         if job.number_of_retries <= result.max:
-            attempt.retry(is_delayed=any(result.intervals), **state_of(job))
+            attempt.retry(is_delayed=any(result.intervals), **_state_of(job))
 
 
 def _redelivering(job: Any, attempt: DeliveryAttempt) -> contextlib.AbstractContextManager[None]:
@@ -96,3 +96,20 @@ def _redelivering(job: Any, attempt: DeliveryAttempt) -> contextlib.AbstractCont
 
     redeliver()
     return patched(job, "save_meta", save_and_keep)
+
+
+def _stub(outbox: Outbox, module: Any) -> None:
+    def enqueue_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
+        load = functools.partial(call_of, job.func_name, job.args, job.kwargs, **_state_of(job))
+        outbox.enqueue(job.func_name, job.args, job.kwargs, load=None if job.instance else load)
+        return job
+
+    def schedule_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
+        outbox.enqueue(job.func_name, job.args, job.kwargs)
+        return job
+
+    outbox.patch(module, module.Queue, "enqueue_job", enqueue_job)
+    outbox.patch(module, module.Queue, "schedule_job", schedule_job)
+
+
+STUBS = {"rq.queue": _stub}

@@ -17,8 +17,8 @@ from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report
 from fencepost.web.replay.effects.mail import DATABASE_QUEUES
 from fencepost.web.replay.effects.originals import may_leave_process
 from fencepost.web.replay.effects.reporter import EffectReporter, mock_behind
-from fencepost.web.replay.effects.tasks import celery_task
-from fencepost.web.replay.messages import EffectKind
+from fencepost.web.replay.effects.tasks import queued_task
+from fencepost.web.replay.messages import EffectKind, QueuedTask
 
 # ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent
 
@@ -198,9 +198,9 @@ def _report(
     given = {"*": arguments, **options}
     report = functools.partial(reporter.report, double.kind, double.name, given, is_guess=double.is_guess)
     if double.task is not None and double.names[-1] == "delay":
-        report = functools.partial(report, task=celery_task(double.task, arguments, options))
+        report = functools.partial(report, task=_celery_task(double.task, arguments, options))
     elif double.task is not None and double.names[-1] == "apply_async":
-        report = functools.partial(report, task=celery_task(double.task, *arguments, **options))
+        report = functools.partial(report, task=_celery_task(double.task, *arguments, **options))
     if double.name.endswith("on_commit") and "django.db.transaction" in sys.modules:
         sys.modules["django.db.transaction"].on_commit(report)
     else:
@@ -246,3 +246,8 @@ def lock_among(names: Sequence[str]) -> str:
 
 def _words(name: str) -> list[str]:
     return [word.lower() for word in _WORD.findall(name)]
+
+
+def _celery_task(task: Any, /, *arguments: Any, **options: Any) -> QueuedTask | None:
+    """Return the task for a call of ``apply_async``."""
+    return queued_task(task.name, celery.loader(task, *arguments, **options))

@@ -11,7 +11,8 @@ import sys
 from collections.abc import Iterator
 from types import CodeType, FunctionType, MethodType, ModuleType
 
-from fencepost.base.call_sites import INSTALLED_PACKAGES, PLUMBING, STANDARD_LIBRARY
+from fencepost.base.call_sites import PLUMBING
+from fencepost.web.data.project import is_library_file, is_project_module
 
 MAX_OBJECTS = 200
 """How many functions, classes and modules are inspected, the nearest ones first."""
@@ -38,7 +39,7 @@ def may_leave_process(original: object) -> bool:
         module = _module_of(value)
         if _is_client(module):
             return True
-        if _is_of_project(module):
+        if is_project_module(module):
             new = [each for each in _used_by(value) if all(each is not known for known in reached)]
             reached += new[: MAX_OBJECTS - len(reached)]
     return False
@@ -60,18 +61,13 @@ def _path_of(module: str) -> str:
     return str(getattr(sys.modules.get(module), "__dict__", {}).get("__file__") or "")
 
 
-def _is_of_project(module: str) -> bool:
-    path = _path_of(module)
-    return bool(path) and INSTALLED_PACKAGES not in path and not path.startswith(STANDARD_LIBRARY)
-
-
 def _is_way_out(module: str) -> bool:
     return any(f"{module}.".startswith(f"{name}.") for name in _WAYS_OUT)
 
 
 def _is_client(module: str) -> bool:
     package = module.partition(".")[0]
-    is_library = INSTALLED_PACKAGES in _path_of(module) and package not in _NO_CLIENTS
+    is_library = is_library_file(_path_of(module)) and package not in _NO_CLIENTS
     return _is_way_out(module) or (is_library and _imports_way_out(package))
 
 
@@ -107,7 +103,7 @@ def _mentioned_by(function: FunctionType) -> Iterator[object]:
     for value in named:
         if issubclass(type(value), type | ModuleType):
             owners.append(value)
-        if not (issubclass(type(value), type | ModuleType) and _is_of_project(_module_of(value))):
+        if not (issubclass(type(value), type | ModuleType) and is_project_module(_module_of(value))):
             yield value
     for owner in owners:
         yield from (inspect.getattr_static(owner, name, None) for name in names)

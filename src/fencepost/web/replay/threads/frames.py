@@ -4,7 +4,7 @@ import threading
 from collections.abc import Sequence
 from types import FrameType
 
-from fencepost.base.call_sites import INSTALLED_PACKAGES, current_frames, frames_from, is_under_test
+from fencepost.base.call_sites import current_frames, frames_from, is_under_test
 
 Frames = Sequence[FrameType]
 """The frames of one thread, from the innermost one outward."""
@@ -27,10 +27,6 @@ def running_threads() -> dict[threading.Thread, Frames]:
 
 def module_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__"))
-
-
-def is_of_project(frame: FrameType) -> bool:
-    return is_under_test(frame) and INSTALLED_PACKAGES not in frame.f_code.co_filename
 
 
 def name_of(thread: threading.Thread, frames: Frames) -> str:

@@ -21,7 +21,8 @@ from typing import Any
 
 from fencepost.base.heap import instances_of
 from fencepost.base.patching.attributes import patch_permanently
-from fencepost.web.replay.threads.frames import POOL_MODULES, is_of_project, module_of, name_of, running_threads
+from fencepost.web.data.project import is_project_frame
+from fencepost.web.replay.threads.frames import POOL_MODULES, module_of, name_of, running_threads
 from fencepost.web.replay.threads.turns import TurnTakingLink
 
 # ruff: noqa: SLF001 - a pool has no public way to replace its threads
@@ -135,7 +136,7 @@ def _inboxes(thread: str, frame: FrameType) -> Iterator[_Inbox]:
     for value in _named_by(frame):
         for kind, measure in _MEASURES.items():
             # `isinstance` would make a lazy object load itself. The lists of libraries are mostly registries.
-            if issubclass(type(value), kind) and (kind is not list or is_of_project(frame)):
+            if issubclass(type(value), kind) and (kind is not list or is_project_frame(frame)):
                 yield _Inbox(thread, value, measure)
 
 

@@ -26,9 +26,10 @@ from typing import Any, NoReturn
 
 from fencepost.base.patching.attributes import patched
 from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.project import is_project_frame
 from fencepost.web.replay.link import ExaminerLink
 from fencepost.web.replay.messages import Sleeping
-from fencepost.web.replay.threads.frames import Frames, is_of_project, is_waiting, module_of, name_of, running_threads
+from fencepost.web.replay.threads.frames import Frames, is_waiting, module_of, name_of, running_threads
 
 LOOK_INTERVAL_S = 0.001
 LOOKS_FOR_TURN = 200
@@ -152,4 +153,4 @@ def _has_work(thread: threading.Thread, frames: Frames) -> bool:
         return bool(results.f_locals["cache"])  # the unfinished jobs of a `ThreadPool`
     if not frames or "Queue.get" in functions:
         return False
-    return isinstance(thread, Timer) or any(map(is_of_project, frames))
+    return isinstance(thread, Timer) or any(map(is_project_frame, frames))
