@@ -177,7 +177,7 @@ def assert_reproduces(tmp_path_factory):
         assert result.status is Status.FAILED, result
         assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
         empty_servers()
-        source = "\n".join(standalone(result.reproducer)).replace(str(REPRODUCER_PORT), str(redis.url.port))
+        source = "\n".join(standalone(result.finding.self_checking)).replace(str(REPRODUCER_PORT), str(redis.url.port))
         assert not re.search(r"(from|import) fencepost|\bfencepost\.", source)
         process = subprocess.run(
             [sys.executable, "-I", "-"],
@@ -190,8 +190,8 @@ def assert_reproduces(tmp_path_factory):
         )
         wrong_value = result.finding.diagnostic.difference.actual
         details = "\n".join([*result.reproducer, process.stderr])
-        assert process.returncode == 0, details
-        assert process.stdout.split()[-1:] == [wrong_value], details
+        assert process.returncode == 1, details
+        assert process.stdout.removesuffix("This run showed the bug.\n").split()[-1:] == [wrong_value], details
 
     with Resources() as resources:
         postgres = OwnPostgresServer(resources)

@@ -17,11 +17,12 @@ _OPTION = "--results"
 
 def claim_results_directory(directory: Path, *, with_junit: bool = False) -> None:
     """Create the directory if it is missing. Raise ``ConfigError`` if a report would replace a file of the user's."""
-    for report in (verdict_json, summary, page):
-        require_replaceable(directory / report.FILE_NAME, report.is_report, _OPTION)
-    if with_junit:  # pytest writes it, as it may do for the user's own tests, so only its neighbor tells whose it is
-        has_verdict = (directory / verdict_json.FILE_NAME).exists()
-        require_replaceable(directory / JUNIT_FILE_NAME, lambda text: has_verdict and "<testsuite" in text, _OPTION)
+    reports = {directory / report.FILE_NAME: report.is_report for report in (verdict_json, summary, page)}
+    for path, is_report in reports.items():
+        require_replaceable(path, is_report, _OPTION)
+    if with_junit:  # pytest writes it, as it may do for the user's own tests, so only its neighbors tell whose it is
+        has_neighbor = any(path.exists() for path in reports)
+        require_replaceable(directory / JUNIT_FILE_NAME, lambda text: has_neighbor and "<testsuite" in text, _OPTION)
     create_results_directory(directory)
 
 
