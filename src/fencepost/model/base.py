@@ -224,7 +224,7 @@ class Model:
         """Return the partition of a call, such as its key. ``fencepost judge`` checks each partition on its own."""
         return None
 
-    # Dispatch, which the engine reaches through ``fencepost.model.queries``
+    # Dispatch, which the engine reaches through ``model.queries``
 
     def _splits(self, _state: Any, _call: Call) -> Sequence[tuple[Any, Call]]:
         """For a call that is two atomic calls, return each state after the first, and the second one.

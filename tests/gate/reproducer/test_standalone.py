@@ -55,6 +55,7 @@ def test_the_modules_follow_the_lines_that_matter():
 def test_hiding_passwords_changes_no_embedded_module(monkeypatch):
     monkeypatch.setattr("fencepost.base.text._secrets", {})  # those of earlier tests
     lines = standalone([f"from fencepost.program.{module} import *" for module in TOOL_MODULES])
+    lines += standalone(["from fencepost import confirm_bug"])
     assert printable_lines(lines) == lines
 
 
@@ -74,7 +75,7 @@ def test_an_embedded_module_needs_only_its_requirement(module, tmp_path):
 
 @pytest.mark.integration
 def test_each_public_tool_can_be_embedded(tmp_path):
-    names = ", ".join(public_tools.__all__)
+    names = ", ".join([*public_tools.__all__, "confirm_bug"])
     process = run_without_packages(
         tmp_path, [f"from fencepost import {names}", f"print(all(map(callable, [{names}])))"]
     )

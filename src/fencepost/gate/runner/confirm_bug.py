@@ -1,4 +1,4 @@
-"""``fencepost.confirm_bug``, with which a reproducer compares its own run with what the check has recorded.
+"""``confirm_bug``, with which a reproducer compares its own run with what the check has recorded.
 
 The steps run in a fork, because they may hang or end their process. It prints as usual, and also appends its outcomes
 to a log, as it does when ``confirmation`` runs it. A standalone reproducer embeds this module.
