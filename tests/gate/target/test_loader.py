@@ -140,8 +140,9 @@ def assert_lost_update_is_reproduced(directory, file_name, import_path="."):
     assert process.returncode == 1, process.stdout
     reproducer = "\n".join(written(directory)["failures"][0]["program"])
     command = [sys.executable, "-c", f"import sys; sys.path.append({import_path!r})\n{reproducer}"]
-    output = subprocess.check_output(command, cwd=directory, text=True)  # noqa: S603 - our own reproducer
-    assert output.split()[-1] == "1.0", reproducer
+    process = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
+    assert process.returncode == 1, process.stderr
+    assert process.stdout.endswith(" 1.0\n\nThis run showed the bug.\n"), reproducer
 
 
 @pytest.mark.slow

@@ -171,8 +171,10 @@ def test_effects_are_stubbed_in_the_checks_and_in_the_reproducer(tmp_path):
         effects = "import fencepost\nEFFECTS = {fencepost.unchecked(charge): {'id': 1}}\n"
         run = check(tmp_path, SHOP.format(port=port) + effects, "-k", "kill and buy")
         reproducer = "\n".join(written(tmp_path)["failures"][0]["program"])
-        printed = subprocess.check_output([sys.executable, "-I", "-c", reproducer], cwd=tmp_path, text=True)  # noqa: S603
+        command = [sys.executable, "-I", "-"]
+        process = subprocess.run(command, input=reproducer, cwd=tmp_path, capture_output=True, text=True, check=False)  # noqa: S603
     assert run.returncode == EXIT_INVALID
     assert received == []
     assert written(tmp_path)["warnings"] == []
-    assert printed.count("(1,)") % 2 == 1, "half a purchase"
+    assert process.returncode == 1
+    assert process.stdout.count("(1,)") % 2 == 1, "half a purchase"
