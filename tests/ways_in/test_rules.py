@@ -83,8 +83,22 @@ def test_the_gate_shows_no_secret_argument_of_an_effect(project, monkeypatch):
     with (project.directory / "check_app.py").open("a") as check_file:
         check_file.write("EFFECTS = [app.sign]\n")
     output = ways.gate(project).output
-    assert "sign(private_key=...)" in output
+    assert "sign(private_key='***')" in output
     assert "sesame" not in output
+
+
+def test_effects_that_differ_only_in_a_hidden_argument_are_told_apart(project):
+    body = """
+        n = sql("SELECT n FROM counter").scalar()
+        sql("UPDATE counter SET n = n + 1")
+        revoke(session_key=KEYS[n])
+    """
+    project.write(body, "KEYS = ['sesame ' + letter for letter in 'abcdefghij']\ndef revoke(session_key): pass")
+    with (project.directory / "check_app.py").open("a") as check_file:
+        check_file.write("EFFECTS = [app.revoke]\n")
+    outcome = ways.gate(project)
+    assert outcome.kinds == {"duplicate-effect"}
+    assert "sesame" not in outcome.output
 
 
 def test_an_installed_project_is_examined(way, project):

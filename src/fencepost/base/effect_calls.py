@@ -11,12 +11,14 @@ MAX_NESTING = 4  # a container may contain itself
 MAX_LENGTH = 2000  # of the text of an argument, which may be an attachment
 KEY_NAMES = ("idempotencykey", "xidempotencykey")  # in lower case, without hyphens and underscores
 PLAIN_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid")
-SECRET_NAME = re.compile(
-    r"password|passwd|passphrase|secret|token|credential|cookie|authorization|^auth$"
-    r"|(api|access|private|session|signing|encryption).?key|(^|[_.])(pin|otp|pwd|dsn)$",
-    re.IGNORECASE,
+UNRECORDED_NAME = re.compile(
+    r"password|passwd|secret|token|credential|cookie|api.?key|authorization|^auth$", re.IGNORECASE
 )
-"""The value of a parameter, a key or a column with such a name is never shown: reports end up in CI logs."""
+"""The value of a parameter or a dict key with such a name is a secret, and is neither shown nor compared.
+
+Do not add a name here, since two effects that differ only in that argument would count as equal. To hide a value from
+the reports, add its name to ``findings.secrets.SECRET_NAME``.
+"""
 
 
 def describe_value(value: Any, depth: int = MAX_NESTING) -> str:
@@ -38,7 +40,7 @@ def describe_value(value: Any, depth: int = MAX_NESTING) -> str:
 
 
 def _describe_named(name: object, value: Any, depth: int = MAX_NESTING) -> str:
-    is_secret = type(name) is str and SECRET_NAME.search(name)
+    is_secret = type(name) is str and UNRECORDED_NAME.search(name)
     return ANY if is_secret else describe_value(value, depth)
 
 

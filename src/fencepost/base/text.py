@@ -15,7 +15,8 @@ MIN_FENCE_LENGTH = 3  # the number of backticks around a code block in Markdown
 # followed by a path or a query are a port, as in http://host:8000/users/ann@example.com. The name of the user may
 # contain "@", too.
 _URL_PASSWORD = re.compile(r"""(?P<before>://[^\s/:\['"]*:)(?!\d+[/?])[^\s'"]+(?=@)""")
-_QUERY_PASSWORD = re.compile(r"""(?P<before>[?&](?:ssl)?password[=])[^\s&'"]+""")  # [=]: it must not match itself
+# A standalone reproducer embeds this file. Without the brackets around "=", masking it would change the next line.
+_QUERY_PASSWORD = re.compile(r"""(?P<before>[?&](?:ssl)?password[=])[^\s&'"]+""")
 _LINE_BREAK = re.compile(r"\s*[\r\n]\s*")
 _MARKDOWN_SPECIAL = re.compile(r"[\\`|<\[*]")
 _ORDINARY_WORD = re.compile(r"[a-z]+|\w{1,3}")

@@ -3,8 +3,7 @@
 import functools
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
-from fencepost.base.effect_calls import SECRET_NAME
-from fencepost.findings.secrets import NO_SECRET, Secrets
+from fencepost.findings.secrets import NO_SECRET, SECRET_NAME, Secrets
 from fencepost.races.observations import Observation
 from fencepost.races.values import leaves_of
 from fencepost.storage.database import Seed

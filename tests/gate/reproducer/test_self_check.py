@@ -83,6 +83,19 @@ def test_a_program_that_ends_early_says_that_it_cannot_tell(tmp_path):
     assert "cannot tell whether the bug is there" in line
 
 
+def test_the_status_is_right_if_the_code_ignores_sigchld(tmp_path):
+    program = """
+import signal
+from fencepost import confirm_bug
+signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+with confirm_bug(prints=[("actual:  ", "1")]):
+    print("expected: 2")
+    print("actual:  ", repr(2))
+"""
+    process = run(tmp_path, sys.executable, "-c", program)
+    assert (process.returncode, process.stderr) == (0, "")
+
+
 def test_a_hang_is_shown_and_ended(tmp_path):
     file = write_reproducer(tmp_path, WITH_STALE_LOCK, "kill[open]")
     assert conclusion(tmp_path, file) == (1, "This run showed the bug.")

@@ -14,6 +14,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Entry, Role
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.locations import Locator
+from fencepost.findings.secrets import Secrets
 from fencepost.findings.sql_text import shown
 from fencepost.findings.traces import Access, Command, Event, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
@@ -177,7 +178,7 @@ class _Builder:
     def _effects(self, call: TracedCall) -> list[_Timed]:
         timed: list[_Timed] = []
         for event, effect in call.effects[:MAX_STEPS]:
-            text = shorten(f"effect: {without_scratch_path(str(effect))}", TEXT_WIDTH)
+            text = shorten(f"effect: {Secrets().conceal(without_scratch_path(str(effect)))}", TEXT_WIDTH)
             timed.append((event.time_ns, Entry(Role.ACCESS, text, call.actor, self._locator.locate(event.stack))))
         if left_out := call.effects[MAX_STEPS:]:
             timed.append((left_out[0][0].time_ns, Entry(Role.NOTE, counted(len(left_out), "more effect"), call.actor)))

@@ -4,6 +4,7 @@ from fencepost.base.call_sites import CallStack
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Difference
 from fencepost.findings.kinds import Kind
+from fencepost.findings.secrets import Secrets
 from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.phrases import condition, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall
@@ -45,7 +46,8 @@ def _stack(problem: WrongEffects, calls: list[TracedCall]) -> CallStack:
 def difference_in_effects(problem: WrongEffects) -> Difference:
     actual = counted(problem.actual_count, "time")
     reference = "for the same results and final state, a sequential run calls it"
-    return Difference(f"{problem.pattern} was called", actual, reference, (counted(problem.expected_count, "time"),))
+    call = Secrets().conceal(problem.pattern)
+    return Difference(f"{call} was called", actual, reference, (counted(problem.expected_count, "time"),))
 
 
 def notes_on_effects(problem: WrongEffects) -> list[str]:

@@ -96,7 +96,7 @@ class _Explorer:
 
     def explore(self) -> None:
         try:
-            with_restarts(self._search, start_over=lambda: None)
+            with_restarts(self._search, start_over=lambda: None)  # each search has its own recall
         except Violation as violation:
             raise self._with_fewest_probes(violation) from None
         self._context.coverage.explored.append(self._explored)

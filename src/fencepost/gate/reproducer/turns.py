@@ -11,7 +11,7 @@ from fencepost.program.turns import END
 from fencepost.schedules.executions import Action, Execution, Wait
 from fencepost.storage.guard.addresses import ServerKind
 
-REQUEST_WIDTH = 160
+REQUEST_WIDTH = 160  # as in a timeline; the comment in a reproducer is shortened further
 
 
 def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Turn, ...]:

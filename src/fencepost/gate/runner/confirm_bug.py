@@ -100,15 +100,15 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
     return recorder
 
 
-def _judge(steps: int, recording: RecorderSettings, expectation: Expectation) -> int:
+def _judge(pid: int, recording: RecorderSettings, expectation: Expectation) -> int:
     """Wait for the steps, print the conclusion, and return the exit status."""
     exit_on_termination()
     has_exited = False
     try:
-        has_exited = _wait(steps, recording, expectation)
+        has_exited = _wait(pid, recording, expectation)
     finally:
         if not has_exited:
-            kill_with_descendants(steps)  # it leads no group, so that Ctrl-C reaches it
+            kill_with_descendants(pid)  # the fork leads no group, so that Ctrl-C reaches it
     outcomes, has_finished = recording.read()
     ending = Ending.HANGS
     if has_finished:
@@ -132,13 +132,21 @@ def _judge(steps: int, recording: RecorderSettings, expectation: Expectation) ->
     return EXIT_SHOWN
 
 
-def _wait(steps: int, recording: RecorderSettings, expectation: Expectation) -> bool:
+def _wait(pid: int, recording: RecorderSettings, expectation: Expectation) -> bool:
     """Return True once the process has exited, or False once the step that is expected to hang has done so."""
     deadline = math.inf
     while time.monotonic() < deadline:
-        if os.waitpid(steps, os.WNOHANG)[0]:
+        if _has_exited(pid):
             return True
         time.sleep(POLL_S)
         if expectation.ending is Ending.HANGS and Printed(EXPECTED) in recording.read()[0]:
             deadline = min(deadline, time.monotonic() + HANG_S)
     return False
+
+
+def _has_exited(pid: int) -> bool:
+    try:
+        reaped, _status = os.waitpid(pid, os.WNOHANG)
+    except ChildProcessError:  # the code under test ignores SIGCHLD, or reaps all children itself
+        return True
+    return reaped == pid

@@ -206,7 +206,10 @@ def innermost(stack: CallStack) -> Location | None:
 
 
 def _may_write(step: Step) -> bool:
-    """A statement is SQL, a file operation such as ``os.rename a b``, or commands of Redis such as ``MULTI; DEL``."""
+    """Return whether a step may change the storage. That selects only the line to blame, and never the verdict.
+
+    A statement is SQL, a file operation such as ``os.rename a b``, or commands of Redis such as ``MULTI; DEL``.
+    """
     names = {part.partition(" ")[0].upper() for part in step.subject.split("; ")}
     is_other_write = step.subject.startswith("os.") or not names.isdisjoint(WRITING_COMMANDS)
     return step.is_statement and (is_other_write or summarize(step.subject, POSTGRES).may_write)

@@ -5,6 +5,7 @@ import glob
 import os
 import re
 import sys
+from pathlib import Path
 from types import FrameType
 
 from fencepost.base.call_sites import INSTALLED_PACKAGES, STANDARD_LIBRARY, is_under_test
@@ -20,11 +21,18 @@ _MIGRATION_FILE = re.compile(r"(^|/)migrations(/|\.py$)")
 
 @functools.cache
 def is_library_file(path: str) -> bool:
-    """Return whether a file is installed, and has no source in the project as under tox. That may be in ``src``."""
+    """Return whether a file is installed, and has no source in the project as under tox.
+
+    That source may be in a directory such as ``src``, but not in a package: ``billing/stripe`` is not ``stripe``.
+    """
     if INSTALLED_PACKAGES not in path:
         return False
-    name = glob.escape(_name_of(path))
-    return not any(glob.glob(pattern, root_dir=PROJECT_DIRECTORY) for pattern in (name, f"*/{name}"))
+    project = Path(PROJECT_DIRECTORY)
+    name = _name_of(path)
+    nested = glob.glob(f"*/{glob.escape(name)}", root_dir=project)
+    directories = [project / Path(each).parts[0] for each in nested]
+    has_source = (project / name).exists() or any(not (each / "__init__.py").exists() for each in directories)
+    return not has_source
 
 
 def is_project_module(name: str) -> bool:
