@@ -230,7 +230,7 @@ def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
         assert runner.guarantees.measured == "a lease of 300 s, no backoff, 12 or more attempts"
         finding = runner.run(Check("guarantees", "stale-nack")).finding
     assert finding.reproduction is Reproduction.CONFIRMED
-    run = python("-c", "\n".join(finding.self_checking))
+    run = python("-c", "\n".join(finding.with_server))
     assert (run.returncode, run.stderr) == (1, "")
 
 
