@@ -38,6 +38,8 @@ _FINDING_TYPES = {
     "endpoints": list,
     "pair": bool,
     "guilty": list,
+    "untried_partners": list,
+    "functions": list,
     "fingerprints": list,
     "budget": int,
     "test": str,
@@ -54,6 +56,8 @@ _DEFAULTS = {
     "affects": (),
     "pair": False,
     "guilty": (),
+    "untried_partners": (),
+    "functions": (),
     "fingerprints": (),
     "budget": 0,
     "other_tests": (),
@@ -111,6 +115,10 @@ class AcceptedFinding:
     sighting: Sighting
     guilty: tuple[str, ...] = ()
     """The endpoints that lack a protection, without their partners in pairs. Release 0.9 has not told those apart."""
+    untried_partners: tuple[str, ...] = ()
+    """The endpoints that had a conflict with a guilty one, but were not raced against it."""
+    functions: tuple[str, ...] = ()
+    """The other functions on the trails of its findings, each as a place. Release 0.10 has not stored those."""
     fingerprints: tuple[str, ...] = ()
     """The hashes of the code of its findings. An entry of release 0.9 or earlier has none."""
     reason: str = ""
@@ -290,6 +298,8 @@ def _finding(table: object) -> AcceptedFinding:
             budget=values["budget"],
         ),
         guilty=values["guilty"] or (() if may_have_partners else values["endpoints"]),
+        untried_partners=values["untried_partners"],
+        functions=values["functions"],
         fingerprints=values["fingerprints"],
         reason=values["reason"],
     )
@@ -364,6 +374,8 @@ def _lines_of_finding(entry: AcceptedFinding) -> list[str]:
         *([f"budget = {entry.sighting.budget:d}"] if entry.sighting.budget else []),
         f"test = {_string(test)}",
         *_list("other_tests", other_tests),
+        *_list("untried_partners", entry.untried_partners),
+        *_list("functions", entry.functions),
         *_list("fingerprints", entry.fingerprints),
     ]
 

@@ -1,7 +1,7 @@
 """The usual fix for each kind of bug, in one line, for all three ways in. ``fencepost explain`` has the long form."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 
 from fencepost.base.text import listed
 from fencepost.findings.data_layers import DataLayer
@@ -15,14 +15,6 @@ class _Terms:
     """The words that fill in a text for PostgreSQL. Each ORM has its own."""
 
     lock: str
-    lock_of_one_table: str
-    """For a query with an outer join, whose nullable side PostgreSQL refuses to lock."""
-    refresh: str
-    """What a query needs in order to overwrite an instance that was loaded before."""
-    reload: str
-    """How to read and lock the row of an instance."""
-    around_lock: str
-    """What follows the lock, unless the code has a transaction already."""
     relative_update: str
     transaction: str
     after_commit: str
@@ -34,14 +26,6 @@ class _Terms:
 class Circumstances:
     """What is known about the code that is to be fixed."""
 
-    has_transaction: bool = False
-    has_outer_join: bool = False
-    is_loaded: bool = False
-    """Whether the row to lock has been read before."""
-    has_several_rows: bool = False
-    """Whether several rows of one table are to be locked."""
-    new_lock_order: Sequence[str] = ()
-    """The table to lock and one that is now locked before it, if the lock reverses their order."""
     enclosed_effects: Sequence[str] = ()
     """The mails and tasks that a new transaction would bring before its commit."""
     enclosed_calls: Sequence[str] = ()
@@ -53,10 +37,6 @@ _UNKNOWN = Circumstances()
 _TERMS = {
     POSTGRESQL: _Terms(
         lock="SELECT ... FOR UPDATE",
-        lock_of_one_table="SELECT ... FOR UPDATE OF its table",
-        refresh="",
-        reload="SELECT ... FOR UPDATE",
-        around_lock="",
         relative_update="an expression such as SET n = n + 1",
         transaction="one transaction, and roll it back on any exception",
         after_commit="after the commit and outside of any retry loop, or pass it an idempotency_key",
@@ -64,11 +44,7 @@ _TERMS = {
         catch_duplicate="catch the error of the constraint",
     ),
     DataLayer.DJANGO: _Terms(
-        lock="select_for_update()",
-        lock_of_one_table='select_for_update(of=["self"])',
-        refresh="",
-        reload="select_for_update().get(pk=...)",
-        around_lock=" inside transaction.atomic()",
+        lock="select_for_update() inside transaction.atomic()",
         relative_update="an F() expression and save(update_fields=...)",
         transaction="transaction.atomic()",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
@@ -77,10 +53,6 @@ _TERMS = {
     ),
     DataLayer.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",
-        lock_of_one_table="select(...).with_for_update(of=Model)",
-        refresh=".execution_options(populate_existing=True)",
-        reload="session.refresh(instance, with_for_update=True)",
-        around_lock="",
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
@@ -102,7 +74,7 @@ _IDEMPOTENCY_KEY = "pass {effect} an idempotency key that is the same in the ret
 _BY_KIND: Mapping[Kind, _Texts] = {
     Kind.LOST_UPDATE: {
         **_STALE_READ,
-        POSTGRESQL: "read the row with {lock}{provisos}{or_relative_update}",
+        POSTGRESQL: "read the row with {lock}{and_defer}{or_relative_update}",
         None: "make the read and the write one atomic step",
     },
     Kind.CHECK_THEN_ACT: {
@@ -110,7 +82,7 @@ _BY_KIND: Mapping[Kind, _Texts] = {
         POSTGRESQL: (
             "read what the check depends on with {lock}; "
             "if that is one row, you can also claim it with a conditional update, and stop if that changes no row"
-            "{provisos}"
+            "{and_defer}"
         ),
         None: "make the check and the write one atomic step",
     },
@@ -122,7 +94,7 @@ _BY_KIND: Mapping[Kind, _Texts] = {
         None: "read everything from one snapshot",
     },
     Kind.RACE_CONDITION: {
-        POSTGRESQL: "first lock a row that both calls use with {lock}{provisos}",
+        POSTGRESQL: "first lock a row that both calls use with {lock}{and_defer}",
         None: "make each call atomic, with one transaction or a lock around all of its steps",
     },
     Kind.PARTIAL_WRITE: {
@@ -165,7 +137,7 @@ _IN_A_RACE: Mapping[Kind, _Texts] = {
         None: "decide with one atomic write which call acts, and call {effect} only in that one, after its commit"
     },
     Kind.LOST_EFFECT: {
-        POSTGRESQL: "lock a row that both calls use with {lock}, before the check that leads to {effect}{provisos}",
+        POSTGRESQL: "lock a row that both calls use with {lock}, before the check that leads to {effect}{and_defer}",
         None: "decide whether to call {effect} in the same transaction as the write, or from the result of that write",
     },
 }
@@ -176,7 +148,7 @@ _BY_ANOMALY: Mapping[tuple[Kind, Anomaly | None], _Texts] = {
     },
     (Kind.CHECK_THEN_ACT, Anomaly.PREDICATE_WRITE_SKEW): {
         POSTGRESQL: (
-            "before the check, lock a parent row where it is first read, with {lock}{provisos}; "
+            "before the check, lock a parent row where it is first read, with {lock}{and_defer}; "
             "if a value must be unique, add a constraint, and {catch_duplicate}"
         )
     },
@@ -220,30 +192,14 @@ def remedy_for(
 
 
 def in_terms_of(layer: DataLayer | None, text: str, circumstances: Circumstances = _UNKNOWN, **fields: str) -> str:
-    """Fill in a text. ``{provisos}`` stands for what else must change along with a lock."""
+    """Fill in a text. ``{and_defer}`` stands for what else must change along with a new transaction."""
     terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
-    lock = terms.lock_of_one_table if circumstances.has_outer_join else terms.lock
-    if circumstances.is_loaded:
-        lock += terms.refresh
-    around = "" if circumstances.has_transaction else terms.around_lock
-    terms = replace(terms, lock=lock + around, reload=terms.reload + around)
-
-    order = ""
-    if circumstances.has_several_rows:
-        order = "; lock the rows in the order of their keys, to avoid a deadlock"
-    elif circumstances.new_lock_order:
-        order = f"; lock {' before '.join(circumstances.new_lock_order)} everywhere, to avoid a deadlock"
     and_defer = ""
     if effects := [f"`{name}`" for name in circumstances.enclosed_effects]:
         and_defer += f"; call {listed(effects)} only {terms.deferral}"
     if calls := [f"`{name}`" for name in circumstances.enclosed_calls]:
         and_defer += f"; call {listed(calls)} with an idempotency key, or only {terms.deferral}"
     alternative = f", or update it with {terms.relative_update} if no check depends on the value"
-    provisos = order + and_defer
     return text.format(
-        provisos=provisos,
-        and_defer=and_defer,
-        or_relative_update="" if provisos else alternative,
-        **asdict(terms),
-        **fields,
+        and_defer=and_defer, or_relative_update="" if and_defer else alternative, **asdict(terms), **fields
     )

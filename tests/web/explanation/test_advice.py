@@ -12,8 +12,6 @@ pytestmark = pytest.mark.unit
 @pytest.mark.parametrize(
     ("circumstances", "addition"),
     [
-        (Circumstances(is_loaded=True), "populate_existing=True"),
-        (Circumstances(has_several_rows=True), "in the order of their keys"),
         (Circumstances(enclosed_effects=["send mail"]), "call `send mail` only after the commit"),
         (Circumstances(enclosed_calls=["charge"]), "call `charge` with an idempotency key"),
     ],

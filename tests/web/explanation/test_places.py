@@ -98,8 +98,8 @@ def test_both_lines_are_shown(outcome, lines):
 @pytest.mark.parametrize(
     ("route", "advice"),
     [
-        ("through_setter", "select_for_update() inside transaction.atomic()"),
-        ("through_service", "with select_for_update()"),
+        ("through_setter", "add `.select_for_update()` after `Reader.objects`"),
+        ("through_service", "add `.select_for_update()` after `Reader.objects`"),
         ("locks_late", "taken only after the read"),
         ("unlocks_early", "released before the write"),
         ("locks_nothing", "holds only the rows that exist"),
@@ -108,7 +108,7 @@ def test_both_lines_are_shown(outcome, lines):
 )
 def test_the_advice_names_no_lock_or_transaction_that_is_there(errors, route, advice):
     assert advice in errors[route]["help"]
-    assert ("inside transaction.atomic()" in errors[route]["help"]) == (route == "through_setter")
+    assert ("@transaction.atomic" in errors[route]["help"]) == (route in ("through_setter", "unlocks_early"))
 
 
 @pytest.mark.slow

@@ -99,6 +99,12 @@ def test_a_pull_request_is_red_for_a_new_bug_and_for_nothing_else(project):
     reordered = shop.run("--fencepost-pairs=0")
     assert any("shop_wallet.points" in each["affects"] for each in reordered.report["findings"])
     assert (reordered.exit_status, reordered.report["stale"]) == (0, [])
+
+    shop.edit([("shop/views.py", "pay/<int:price>", "v2/pay/<int:cents>")])
+    views = shop.directory / "shop/views.py"
+    views.write_text(views.read_text().replace("price", "cents"))
+    shop.edit([("test_shop.py", "post(url)", 'post(url.replace("/pay", "/v2/pay"))')])
+    assert shop.run("--fencepost-pairs=0", "-k", "pay").exit_status == 0
     commit_all(shop.directory)
 
     shop.edit([("test_shop.py", "def test_credit", ROLLBACK)])

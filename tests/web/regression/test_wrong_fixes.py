@@ -46,11 +46,13 @@ def source_for(farm, error, fix):
 def test_the_advice_fits_the_case(errors):
     advice = {function: error["help"] for function, error in errors.items()}
     assert not any("F()" in text for text in advice.values())  # that lets two requests pass a check
-    assert re.fullmatch(r"read farm_barn with select_for_update\(\) at farm/views.py:\d+", advice["take"])
+    assert re.fullmatch(
+        r"at farm/views.py:\d+, add `.select_for_update\(\)` after `barns\(...\)`; .* passed", advice["take"]
+    )
     assert "in the order of their keys" in advice["move"]
     assert "lock farm_barn before farm_till everywhere" in advice["buy"]
     assert "call `send mail` only after that block, or from transaction.on_commit()" in advice["sign"]
-    assert "load it again with select_for_update().get(pk=...) inside transaction.atomic()" in advice["Barn.stock_up"]
+    assert "self.refresh_from_db(from_queryset=Barn.objects.select_for_update())" in advice["Barn.stock_up"]
 
 
 def test_only_the_correct_fixes_pass(farm, errors):

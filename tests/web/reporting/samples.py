@@ -9,7 +9,7 @@ from fencepost.findings import styles
 from fencepost.findings.accepted import Accepted
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Symptom, Trigger
-from fencepost.web.data.findings import Finding, Scenario
+from fencepost.web.data.findings import Finding, Scenario, Trail
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import EndpointResult, Exploration, Results
 from fencepost.web.data.rules import Rule
@@ -45,6 +45,11 @@ def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int
         schedule=(0, 1),
     )
     return replace(finding, **changes)
+
+
+def trail(code: str) -> Trail:
+    """Return a trail with one hash."""
+    return Trail(hashes=frozenset({code}), first_step=code)
 
 
 def crash(

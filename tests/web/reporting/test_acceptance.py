@@ -30,6 +30,7 @@ from tests.web.reporting.samples import (
     report_of,
     results_of,
     text_of,
+    trail,
     whole_suite,
 )
 
@@ -241,7 +242,7 @@ def moved(name="purchase", **changes):
 
 
 def called(name, test=TEST):
-    return race(name, endpoints=[f"function shop.{name}"], test=test, fingerprint="same code")
+    return race(name, endpoints=[f"function shop.{name}"], test=test, trail=trail("same code"))
 
 
 PRICE = frozenset({"product.price"})
@@ -294,8 +295,8 @@ def test_a_second_bug_is_no_refactoring(findings, changes):
 
 @pytest.mark.parametrize(("fingerprint", "is_accepted"), [("old", True), ("new", False)])
 def test_a_shard_takes_a_pair_for_a_move_only_if_the_code_is_the_same(fingerprint, is_accepted):
-    found = moved(scenario=Scenario.PAIR, fingerprint=fingerprint)
-    report = report_of(results_of(found), accepting(race(fingerprint="old")), effort=Effort(shard=Shard(1, 2)))
+    found = moved(scenario=Scenario.PAIR, trail=trail(fingerprint))
+    report = report_of(results_of(found), accepting(race(trail=trail("old"))), effort=Effort(shard=Shard(1, 2)))
     assert report.acceptance.accepts(found) == is_accepted
 
 

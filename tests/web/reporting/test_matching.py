@@ -5,14 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.base.call_sites import CallSite
 from fencepost.findings.accepted import parse, render
 from fencepost.findings.kinds import Symptom
-from fencepost.findings.locations import location_of
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.results import Pairs
-from fencepost.web.explanation.fingerprints import fingerprint_of
-from tests.web.reporting.samples import accepting, examined, race, report_of, results_of, text_of, whole_suite
+from tests.web.reporting.samples import accepting, examined, race, report_of, results_of, text_of, trail, whole_suite
 
 pytestmark = pytest.mark.unit
 
@@ -50,7 +47,7 @@ class Suite:
             test = self.rng.choice(list(harms)) if is_shuffled else min(harms)
             results.endpoints[endpoint] = replace(examined(), writing_tests=set(harms), examined_tests={test})
             if harms[test] is not None and endpoint not in self.locked:
-                origin = {"endpoints": [endpoint], "test": test, "fingerprint": self.code[endpoint]}
+                origin = {"endpoints": [endpoint], "test": test, "trail": trail(self.code[endpoint])}
                 results.findings.append(race(self.functions[endpoint], **origin, **harms[test]))
         outcomes = {test: True for harms in self.harms.values() for test in harms}
         return report_of(results, entries, whole_suite(outcomes=outcomes))
@@ -80,13 +77,13 @@ def test_no_order_and_no_rename_makes_a_race_new_but_a_lost_lock_does(seed):
     "changes",
     [
         {},
-        {"test": "test_shop.py::test_other", "fingerprint": "edited"},
+        {"test": "test_shop.py::test_other", "trail": trail("edited")},
         {"other_test": "test_shop.py::test_other", "endpoints": ["POST /buy", "PUT /new"]},
     ],
     ids=["its own test", "edited code", "a new partner"],
 )
 def test_a_wider_harm_is_new_unless_only_the_test_differs(changes):
-    old = race(fingerprint="code")
+    old = race(trail=trail("code"))
     assert report_of(results_of(replace(old, **HARMS[2], **changes)), stored(accepting(old))).failing
 
 
@@ -122,43 +119,55 @@ def test_a_pair_of_release_0_9_applies_at_its_place_and_follows_no_partner():
 
 @pytest.mark.parametrize(("fingerprint", "is_accepted"), [("middleware", True), ("another caller", False)])
 def test_any_get_stands_in_for_one_with_the_same_code(fingerprint, is_accepted):
-    entries = stored(accepting(race(endpoints=["GET /a"], fingerprint="middleware")))
-    found = race(endpoints=["GET /b"], fingerprint=fingerprint)
+    entries = stored(accepting(race(endpoints=["GET /a"], trail=trail("middleware"))))
+    found = race(endpoints=["GET /b"], trail=trail(fingerprint))
     results = results_of(found, endpoints={"GET /a": examined()})
     assert report_of(results, entries).acceptance.accepts(found) == is_accepted
 
 
 def test_a_likely_entry_is_named_and_hands_over_its_reason():
-    entries = stored(accepting(race("rent", fingerprint="old")))
-    report = report_of(results_of(race("hire", fingerprint="edited")), entries)
+    entries = stored(accepting(race("rent", trail=trail("old"))))
+    report = report_of(results_of(race("hire", trail=trail("edited"))), entries)
     assert report.failing
     assert "this may be what is accepted in shop/views.py::rent" in text_of(report)
     updated = report.acceptance.updated_entries(with_notes=False)
     assert [(each.key.place, each.reason) for each in updated] == [("shop/views.py::hire", "known")]
 
 
-SOURCE = """
-def debit(amount):
-    wallet = Wallet.objects.get(name=f"{USERS['ann']}'s")
-    wallet.save(amount)
-def pay(request):
-    debit(30)
-"""
+def test_a_partner_that_was_left_out_is_not_new_unless_it_was_edited():
+    old = race(trail=trail("code"))
+    survey = report_of(results_of(old, pairs=Pairs(left_out={("POST /buy", "PUT /old"), ("POST /a", "PUT /new")})))
+    entries = stored(survey.acceptance.updated_entries(with_notes=False))
+
+    def against(partner):
+        pair = {
+            "endpoints": [partner, "POST /buy"],
+            "guilty_endpoint": "POST /buy",
+            "other_test": "test_shop.py::test_put",
+        }
+        return results_of(replace(old, scenario=Scenario.PAIR, **pair, **HARMS[2]))
+
+    assert not report_of(against("PUT /old"), entries).failing
+    assert report_of(against("PUT /new"), entries).failing
+    edited = against("PUT /old")
+    edited.edits.links["test_shop.py::test_put", "PUT /old"] = "shop/views.py::put"
+    assert report_of(edited, entries).failing
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "is_same"),
-    [
-        ("", "", True),
-        ("debit", "withdraw", True),
-        ("(30)", "( 30 )  # cents", True),
-        ("30", "1", False),
-        ("save", "delete", False),
-    ],
-)
-def test_a_fingerprint_is_that_of_the_code_in_every_release(tmp_path, old, new, is_same):
-    path = tmp_path / "views.py"
-    path.write_text(SOURCE.replace(old, new))
-    read, write, call = (CallSite(str(path), line, "") for line in (3, 4, 6))
-    fingerprint = fingerprint_of(location_of(write), [(read, call), (write, call)], location_of(read))
-    assert (fingerprint == "fe3505752f") == is_same
+def test_a_renamed_test_excuses_no_wider_harm():
+    old = race(trail=trail("code"))
+    renamed = replace(old, test="test_shop.py::test_renamed", **HARMS[2])
+    scope = whole_suite(outcomes={renamed.test: True})
+    assert report_of(results_of(renamed), stored(accepting(old)), scope).failing
+    scope.outcomes[old.test] = True
+    assert not report_of(results_of(renamed), stored(accepting(old)), scope).failing
+
+
+def test_an_accepted_race_that_has_changed_comes_after_a_new_bug():
+    old = race("buy", Symptom.ACCEPTED_TWICE)
+    results = results_of(replace(old, **HARMS[2]), race("pay"))
+    results.edits.functions = {"shop/views.py::buy"}
+    assert [cause.endpoints for cause in report_of(results, stored(accepting(old))).failing] == [
+        ["POST /pay"],
+        ["POST /buy"],
+    ]

@@ -34,7 +34,7 @@ def test_django(project):
     assert "sorted((source, target))" in fix_of(errors["move_carp"])
     assert "on_commit(partial(send_mail" in fix_of(errors["let_plot"])
     assert "after `Stable`" in fix_of(errors["board"])
-    assert "lock the row of farm_song" in errors["like"]["help"]
+    assert errors["like"]["help"].startswith("make the read of")
     assert "after `hives`" in fix_of(errors["harvest"])
     assert "self.refresh_from_db(from_queryset=Silo.objects.select_for_update())" in fix_of(errors["Silo.fill"])
     assert "farm_breed (name)" in fix_of(errors["add_breed"])

@@ -96,7 +96,7 @@ def test_the_rank_follows_the_consequence(project):
         "POST /serious/exception": {("server-error", "failed-request")},
     }
     errors = {(each["endpoints"][0], each["scenario"]): each for each in report["findings"] if each["harmful"]}
-    assert "the runs support no single step" in errors["POST /serious/upsert", "double_submit"]["help"]
+    assert "no single step is known to work" in errors["POST /serious/upsert", "double_submit"]["help"]
     assert errors["POST /serious/ledger", "crash"]["location"]["function"] == "release"
     assert errors["POST /serious/gain_after_visit", "double_submit"]["key"]["subject"] == "studio_review"
     assert all(finding["regression_test"] for finding in errors.values())

@@ -72,6 +72,10 @@ Edit = SourceEdit | UniqueConstraint
 Remedy = tuple[Edit, ...]
 
 
+def with_milder_locks(remedy: Remedy) -> Remedy:
+    return tuple((edit.milder or edit) if isinstance(edit, SourceEdit) else edit for edit in remedy)
+
+
 @dataclass(frozen=True)
 class EditedFile:
     """A file before and after its edits."""

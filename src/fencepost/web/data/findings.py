@@ -53,6 +53,24 @@ class FormerIdentity:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Trail:
+    """The project's functions through which a request gets to the two steps of a race or a crash.
+
+    No URL, no test and no row has a part in it. ``explanation/trails.py`` says how it is found.
+    """
+
+    handler: Location | None = None
+    """The outermost one that does more than hand on the request: a view, a task, or a function that a test calls."""
+    functions: Sequence[Location] = ()
+    hashes: frozenset[str] = frozenset()
+    """A hash of the code of each function."""
+    first_step: str = ""
+    """A hash that tells two races of these functions apart."""
+    former_hash: str = ""
+    """The one hash that release 0.10 has stored in place of these."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Finding:
     """A race or a crash whose outcome no correct run explains, with all that the reports say about it."""
 
@@ -81,8 +99,7 @@ class Finding:
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     stale_read: Location | None = None
     """The innermost line of the application in the read on which a race rests, if that is known."""
-    fingerprint: str = ""
-    """A hash of the code of the race or the crash; see ``explanation/fingerprints.py``."""
+    trail: Trail = Trail()
     short_timeline: Sequence[Entry] = ()
     """The steps that make up the race or the crash, each in one entry."""
     background: Sequence[str] = ()

@@ -44,6 +44,7 @@ from fencepost.web.explanation.diagnostics import (
     with_notes_on_contention,
 )
 from fencepost.web.explanation.fixes import proposals
+from fencepost.web.explanation.fixes.trials import LockTrials
 from fencepost.web.explanation.regression_tests.writer import Participants, RegressionTestWriter
 from fencepost.web.scenarios.crashes import HarmfulCrash, explore_crashes
 from fencepost.web.scenarios.early_starts import EarlyTask, early_tasks, start_early
@@ -76,6 +77,7 @@ class Examination:
         self._results = results
         self._followers = followers
         self._tests = None if is_retest else RegressionTestWriter(copy, options, results)
+        self._trials = None if is_retest or options.tries_fixes else LockTrials(followers)
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
         """Take a request through all scenarios, and yield between the stages.
@@ -274,7 +276,7 @@ class Examination:
 
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
         def explain(race: HarmfulRace) -> Finding:
-            finding = explain_race(race, scenario, participants.parts)
+            finding = explain_race(race, scenario, participants.parts, self._trials)
             finding = self._with_remedies(finding, race.run, proposals.for_race(finding, race))
             if participants.contention:
                 finding = with_notes_on_contention(finding, participants.contention)
@@ -282,6 +284,8 @@ class Examination:
                 finding = with_note_on_rows(finding, participants.parts, participants.origin)
             return self._tests.for_race(finding, race, participants) if self._tests else finding
 
+        if self._trials:
+            self._trials.known += [race.harm for race in races]
         self._add_findings(races, explain)
 
     def _add_findings(self, found: Sequence[HarmfulT], explain: Callable[[HarmfulT], Finding]) -> None:

@@ -23,7 +23,7 @@ from fencepost.web.data.units import FunctionName
 from fencepost.web.execution.branches import Branch, PreparedBranches, receive_in_time
 from fencepost.web.execution.database.copies import Copies, Copy
 from fencepost.web.replay.files.overlay import execution_directory, has_changes
-from fencepost.web.replay.messages import CreateTables, Executing, ReplaySetup, StartReplay
+from fencepost.web.replay.messages import CreateTables, Executing, ForkWithEdits, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
 
 
@@ -79,6 +79,21 @@ class Replayer:
                 raise
         if shared:
             shared.note_use(self._branch)
+
+    def edited(self, edits: Remedy) -> "Replayer":
+        """Return a replayer for the same request and the same copy, with edited code. The caller must close it."""
+        ours, theirs = Channel.pair()
+        twin = Replayer(self.recording, ours)
+        twin.needs_transaction = self.needs_transaction
+        twin._branch.setup = self._branch.setup
+        try:
+            with contextlib.closing(theirs):
+                self._branch.send(ForkWithEdits(edits), [theirs])
+            receive_in_time(ours)
+        except NotExamined:
+            twin.close()
+            raise
+        return twin
 
     def discard_written_files(self) -> None:
         """Undo what replays have written, including those of other requests in the same workspace."""

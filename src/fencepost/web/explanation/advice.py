@@ -1,7 +1,4 @@
-"""Puts the advice for a finding into words. ``fixes/candidates.py`` says which steps the runs of a race support."""
-
-import re
-from dataclasses import replace
+"""Puts the advice for a finding into words. It names no lock that has not passed ``fixes/trials.py``."""
 
 from fencepost.base.call_sites import CallStack
 from fencepost.base.text import listed
@@ -12,69 +9,73 @@ from fencepost.findings.paths import short_path
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
-from fencepost.web.data.edits import UniqueConstraint
+from fencepost.web.data.edits import SourceEdit, UniqueConstraint
 from fencepost.web.data.findings import Scenario
+from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.recordings import OrmName
-from fencepost.web.execution.call_sites import application_sites, definition_around, without_overrides
+from fencepost.web.execution.call_sites import application_sites, without_overrides
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.blame import enclosing_lines
-from fencepost.web.explanation.fixes.candidates import Lock, NarrowSave, Way, candidates_for
+from fencepost.web.explanation.fixes.candidates import NarrowSave, steps_without_lock
 from fencepost.web.explanation.fixes.functions import Function
-from fencepost.web.explanation.places import ReadWindow, data_writes, is_lock
+from fencepost.web.explanation.fixes.trials import LockTrials, TriedLock
+from fencepost.web.explanation.places import ReadWindow, data_writes, is_held, is_lock
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.scenarios.crashes import HarmfulCrash
+from fencepost.web.scenarios.pairs.survey import footprint_of
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import Failure, FailureCause, failure_of, locked_by
-from fencepost.web.triage.harm import THE_CACHE
+from fencepost.web.triage.harm import THE_CACHE, Harm
 
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
-_OUTER_JOIN = re.compile(r"\b(LEFT|RIGHT|FULL|OUTER)\s+JOIN\b", re.IGNORECASE)
 
 _IDEMPOTENT = "record in the same transaction that the work is done, and let the task check that first"
-_LOCKS = {
-    Way.IN_READ: "read {table} with {lock}{read}",
-    Way.BEFORE_READ: "lock the row of {table} with {lock} before the read{read}",
-}
-_RELOAD = "{function}() may get a stale row of {table}; first load it again with {reload}, and use only those values"
 _CONSTRAINT = "unless other code adds such rows on purpose, {step}, and {catch_duplicate}"
 """A constraint is checked against only one test. A table may get its first row once, and later ones from elsewhere."""
-_TRY_FIXES = "the runs support no single step, but --fencepost-try-fixes tries the usual ones"
+_PASSED = "with that, a replay of this race has passed"
+_TRY_FIXES = "no single step is known to work, but --fencepost-try-fixes tries the usual ones"
 
 
 def advice_for_race(
-    race: HarmfulRace, scenario: Scenario, kind: Kind, anomaly: Anomaly, window: ReadWindow | None
+    race: HarmfulRace,
+    scenario: Scenario,
+    kind: Kind,
+    anomaly: Anomaly,
+    window: ReadWindow | None,
+    trials: LockTrials | None,
 ) -> str:
+    """Return the advice. Without ``trials``, and for a note, it names no lock."""
     layer = _LAYERS[race.baseline.recording.orm]
     failure = failure_of(race.run) if race.harm.is_exception else None
     if failure and (advice := _advice_for_failure(failure, layer)):
         return advice
-    if kind is Kind.DUPLICATE_EFFECT or (kind, anomaly) == (Kind.CHECK_THEN_ACT, Anomaly.STALE_SUBQUERY):
+    if kind is Kind.DUPLICATE_EFFECT:
         return remedy_for(kind, layer, anomaly=anomaly, trigger=Trigger.CONCURRENCY, effect=f"`{race.harm.subject}`")
+    if (kind, anomaly) == (Kind.CHECK_THEN_ACT, Anomaly.STALE_SUBQUERY):
+        return "repeat the condition of the subquery in the outer WHERE"
     if window is None:
-        return _general_advice(race.harm.subject, None)
+        return _general_advice(race.harm, None)
 
-    for candidate in candidates_for(race, scenario, window):
-        match candidate:
-            case UniqueConstraint():
-                step = in_terms_of(layer, _CONSTRAINT, step=candidate.instruction)
-                return _flaw_of_lock(window) + step
-            case NarrowSave(write, columns):
-                line = _at(without_overrides(write.request.stack))
-                return f"pass update_fields to the save(){line}, which writes back {listed(sorted(columns))} unchanged"
-            case Lock(way=Way()):
-                if step := _describe_lock(candidate, race):
-                    return _flaw_of_lock(window) + step + ("; handle the case that the row is gone" if failure else "")
-    return _general_advice(race.harm.subject, window)
+    match steps_without_lock(race, window):
+        case [UniqueConstraint() as constraint, *_]:
+            return _flaw_of_lock(window) + in_terms_of(layer, _CONSTRAINT, step=constraint.instruction)
+        case [NarrowSave(write, columns), *_]:
+            line = _at(without_overrides(write.request.stack))
+            return f"pass update_fields to the save(){line}, which writes back {listed(sorted(columns))} unchanged"
+    if trials and race.harm.is_error and (lock := trials.lock_against(race, scenario, window)):
+        return _flaw_of_lock(window) + _describe_lock(lock, window, race.baseline.recording.orm)
+    return _general_advice(race.harm, window)
 
 
-def _general_advice(subject: str, window: ReadWindow | None) -> str:
-    """Return what must become atomic, for a race whose runs support no single step."""
-    if window is None or window.is_too_late_for(subject):
-        return f"make all steps of the request that concern {subject} atomic; {_TRY_FIXES}"
+def _general_advice(harm: Harm, window: ReadWindow | None) -> str:
+    """Return what must become atomic."""
+    hint = f"; {_TRY_FIXES}" if harm.is_error else ""
+    if window is None or window.is_too_late_for(harm.subject):
+        return f"make all steps of the request that concern {harm.subject} atomic{hint}"
     read, act = _lines_of(window)
     tables = listed(sorted(window.read.effects.tables))
     step = "write" if window.act.statement else "call"
-    return f"{_flaw_of_lock(window)}make the read of {tables}{read} and the {step}{act} atomic; {_TRY_FIXES}"
+    return f"{_flaw_of_lock(window)}make the read of {tables}{read} and the {step}{act} atomic{hint}"
 
 
 def _advice_for_failure(failure: Failure, layer: DataLayer) -> str:
@@ -91,31 +92,26 @@ def _advice_for_failure(failure: Failure, layer: DataLayer) -> str:
     return "catch the error, and run the whole transaction again"
 
 
-def _describe_lock(lock: Lock, race: HarmfulRace) -> str:
-    """Return the step that takes a lock, or an empty string if the project has no line for it."""
-    window = lock.window
-    orm = race.baseline.recording.orm
-    circumstances = _circumstances(lock, orm)
-    read, act = _lines_of(window)
-    if is_lock(window.read) and lock.way is Way.IN_READ:
-        text = "the lock is released before the write; keep the read{read} and the write{act} in one transaction"
-    elif lock.way and read and not _loads_argument(window.read):
-        text = _LOCKS[lock.way]
-        if not circumstances.has_transaction:
-            text += ", and commit nothing until " + ("that line" if act == read else "the code{act}") + " has written"
-    elif lock.way is Way.IN_READ and act:  # a library or a caller has loaded the instance
-        text = _RELOAD
-    else:
-        return ""
-    text += "{others}{provisos}"
-    others = ""
-    if lock.further:
-        others += f"; also lock the row of {lock.further.table} for the read{_lines_of(lock.further.window)[0]}"
-    if lock.is_for_both:
-        others += f"; take the same lock in {race.baseline.parts[1 - window.actor].replayer.recording.endpoint}"
-    function = window.place.location.function if window.place.location else "the view"
-    fields = {"table": lock.table, "read": read, "act": act, "function": function, "others": others}
-    return in_terms_of(_LAYERS[orm], text, circumstances, **fields)
+def _describe_lock(lock: TriedLock, window: ReadWindow, orm: OrmName) -> str:
+    """Return the edits of a lock, and what else they take that their own race cannot show."""
+    edits = [edit for edit in lock.edits if isinstance(edit, SourceEdit)]
+    steps = "; ".join(f"at {short_path(edit.site.path)}:{edit.site.line}, {edit.instruction}" for edit in edits)
+    read, alone = window.read, window.alone
+    advice = f"{steps}; {_PASSED}{_proviso_for_order(footprint_of(alone), lock.footprint)}"
+    if _is_in_transaction(read, alone) and read.committed >= window.act.index:
+        return advice
+    advice += in_terms_of(_LAYERS[orm], "{and_defer}", _with_new_transaction(alone, orm))
+    stack = window.act.stack
+    depths = [depth for depth, site in enumerate(stack, start=1) if site.function == edits[0].site.function]
+    return advice + _proviso_for_batch(stack[: max(depths, default=0)])  # a loop further out is not in the transaction
+
+
+def _proviso_for_order(before: Footprint, after: Footprint) -> str:
+    """Return a clause on the order of the locks, if the new one may deadlock with other requests."""
+    if after.locked_in_turn:
+        return f"; lock the rows of {min(after.locked_in_turn)} in the order of their keys, to avoid a deadlock"
+    reversals = [order for order in after.lock_orders - before.lock_orders if order[::-1] in before.lock_orders]
+    return f"; lock {' before '.join(min(reversals))} everywhere, to avoid a deadlock" if reversals else ""
 
 
 def _flaw_of_lock(window: ReadWindow) -> str:
@@ -125,6 +121,8 @@ def _flaw_of_lock(window: ReadWindow) -> str:
     locks = [each for each in earlier if is_lock(each) and each.effects.tables & read.effects.tables]
     if locks and (read.has_found_nothing or all(each.has_found_nothing for each in locks)):
         return "a lock holds only the rows that exist, so it does not keep out a new one; "
+    if locks and not any(is_held(each, window.act.index) for each in locks):
+        return "the lock is released before the write; "
     return "the lock is taken only after the read; " if locks and locks[0].began > read.began else ""
 
 
@@ -185,27 +183,6 @@ def _proviso_for_batch(first_write: CallStack) -> str:
     return ""
 
 
-def _circumstances(lock: Lock, orm: OrmName) -> Circumstances:
-    read, alone = lock.window.read, lock.window.alone
-    has_transaction = _is_in_transaction(read, alone) and read.committed >= lock.window.act.index
-    earlier = [each for each in alone.statements if each.began < read.began and not each.effects.writes]
-    changed_rows = {change.row for change in alone.changes if change.row and change.table == lock.table}
-    return replace(
-        Circumstances(has_transaction=True) if has_transaction else _with_new_transaction(alone, orm),
-        has_outer_join=lock.way is Way.IN_READ and bool(_OUTER_JOIN.search(read.request.text)),
-        is_loaded=lock.table in read.effects.tables and any(lock.table in each.effects.tables for each in earlier),
-        has_several_rows=len(changed_rows) > 1,
-        new_lock_order=_new_lock_order(lock),
-    )
-
-
-def _new_lock_order(lock: Lock) -> tuple[str, ...]:
-    """Return the table to lock and another one, if the request now updates the other one first."""
-    later = [each for each in data_writes(lock.window.alone) if each.began > lock.window.read.began]
-    updated = [name for each in later for name in sorted(region.name for region in each.effects.updates)]
-    return (lock.table, updated[0]) if lock.table in updated and lock.table != updated[0] else ()
-
-
 def _with_new_transaction(run: RequestRun, orm: OrmName) -> Circumstances:
     """Return the effects that one transaction around the writes would bring before its commit.
 
@@ -229,10 +206,3 @@ def _is_in_transaction(statement: Statement | None, run: RequestRun) -> bool:
     """Return whether the application has begun a transaction around a statement, and commits it."""
     ends = [each for each in run.statements if statement and each.ended == statement.committed]
     return any(end is not statement and end.request.text != AUTOMATIC_COMMIT for end in ends)
-
-
-def _loads_argument(read: Statement) -> bool:
-    """Return whether a read is in the line of a ``def``, where the replay of a direct call loads the arguments."""
-    site = read.request.stack[0]
-    function = definition_around(site.path, site.line)
-    return function is not None and site.line < function.body[0].lineno

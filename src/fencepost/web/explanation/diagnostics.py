@@ -26,7 +26,7 @@ from fencepost.web.explanation.advice import (
     advice_for_race,
 )
 from fencepost.web.explanation.discrepancies import discrepancy, discrepancy_of_race
-from fencepost.web.explanation.fingerprints import fingerprint_of
+from fencepost.web.explanation.fixes.trials import LockTrials
 from fencepost.web.explanation.headlines import (
     actors_of_race,
     headline_of_crash,
@@ -45,6 +45,7 @@ from fencepost.web.explanation.places import (
     steps_around,
 )
 from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence, race_evidence
+from fencepost.web.explanation.trails import trail_of
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
 from fencepost.web.scenarios.protection import writes_in
@@ -87,10 +88,12 @@ def conclude_race(
     return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
 
 
-def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart]) -> Finding:
+def explain_race(
+    race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart], trials: LockTrials | None
+) -> Finding:
     """Return the finding for a race.
 
-    Call it while the testbed is still set, since it takes a few runs to find the stale read.
+    Call it while the testbed is still set, since it takes a few runs to find the stale read, and to try a lock.
     """
     harm, run = race.harm, race.run
     recordings = [part.replayer.recording for part in parts]
@@ -119,7 +122,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPar
             *_notes_on_place(place),
             *_notes_on_overlap(*recordings),
         ],
-        help=advice_for_race(race, scenario, kind, conclusion.anomaly, window),
+        help=advice_for_race(race, scenario, kind, conclusion.anomaly, window, trials),
     )
     finding = _finding(harm, scenario, recordings, diagnostic, run, timeline.secrets, window)
     return replace(
@@ -282,6 +285,12 @@ def _finding(
     stale_read = _innermost_line(window.read) if window else None
     actions = (window.alone if window else run).execution.actions
     stacks = [action.request.stack for action in actions if action.request]
+    if window is None:
+        trail = trail_of(diagnostic.location, stacks)
+    else:
+        read = window.read
+        steps = {"read": read.request.stack, "act": window.act.stack}
+        trail = trail_of(diagnostic.location, stacks, **steps, tables=read.effects.tables)
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -297,7 +306,7 @@ def _finding(
         follower_test=harm.follower_test,
         diagnostic=secrets.conceal_in(diagnostic).printable(),
         stale_read=stale_read,
-        fingerprint=fingerprint_of(diagnostic.location, stacks, stale_read),
+        trail=trail,
         schedule=run.execution.schedule,
     )
 

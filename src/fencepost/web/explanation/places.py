@@ -16,8 +16,9 @@ The one to fix is the one without the lock.
 """
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
+from typing import TypeVar
 
 from fencepost.base.call_sites import CallStack
 from fencepost.findings.diagnostics import Excerpt, Location
@@ -42,6 +43,8 @@ from fencepost.web.triage.races import judge_race
 
 MAX_STRETCHES = 8
 """How many stretches of one request are searched for the stale read. Each costs a run."""
+
+_T = TypeVar("_T")
 
 
 @dataclass(frozen=True)
@@ -124,13 +127,26 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
     if len({window.place for window in windows}) > 1:
         with testbed.surviving_obstacle(parts):
             for stretch in stretches:
-                if does_harm(stretch[-1]):
-                    stale.append(stretch[bisect_left(stretch, x=True, hi=len(stretch) - 1, key=does_harm)])
-                    if not stale[-1].held_locks:
+                if earliest := earliest_harmful(stretch, does_harm):
+                    stale.append(earliest)
+                    if not earliest.held_locks:
                         break
     # There is none if the harm takes more than one preemption, or if there is nothing to choose.
     of_subject = [window for window in windows if race.harm.subject in window.read.effects.tables]
     return min(stale or of_subject or windows, key=_protection, default=None)
+
+
+def earliest_harmful(stretch: Sequence[_T], does_harm: Callable[[_T], bool]) -> _T | None:
+    """Return the earliest read of a stretch after which the other request does harm. Each question costs a run.
+
+    A later pause leaves more reads stale, so it mostly does the same harm. But two stale reads may cancel out: a stale
+    list adds a crate twice, and a stale sum then loses one of the additions. That depends on the rows of the test.
+    """
+    last = len(stretch) - 1
+    for end in dict.fromkeys([last, max(last - 1, 0), 0]):
+        if does_harm(stretch[end]):
+            return stretch[bisect_left(stretch, x=True, hi=end, key=does_harm)]
+    return None
 
 
 def _protection(window: ReadWindow) -> tuple[bool, bool]:
@@ -265,10 +281,7 @@ def data_writes(run: RequestRun) -> list[Statement]:
 
 
 def _stretches(race: HarmfulRace, actor: int) -> list[list[ReadWindow]]:
-    """Return the windows of a request in their order, in a new list after each write to a table that they have read.
-
-    Within such a stretch, whatever harm the other request does after one read, it also does after the later ones.
-    """
+    """Return the windows of a request in their order, in a new list after each write to a table that they have read."""
     stretches: list[list[ReadWindow]] = []
     writes = data_writes(race.baseline.alone[actor])
     for window in _windows(race, actor):

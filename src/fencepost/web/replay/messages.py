@@ -59,6 +59,13 @@ class Prepare:
 
 
 @dataclass(frozen=True)
+class ForkWithEdits:
+    """Asks a prepared checkpoint for another one that runs edited code. That replies on the attached channel."""
+
+    edits: Remedy
+
+
+@dataclass(frozen=True)
 class StartReplay:
     """Asks the checkpoint to fork a replay."""
 

@@ -14,7 +14,7 @@ import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
-from typing import NoReturn
+from typing import NoReturn, TypeVar
 
 from fencepost.base.host import fork_safe_environment
 from fencepost.base.private import UnsupportedRelease, blaming_release
@@ -28,6 +28,7 @@ from fencepost.web.adapters.orms.translating import translating
 from fencepost.web.adapters.orms.variables import watch_variables
 from fencepost.web.data.amendments import Amendment
 from fencepost.web.data.channel import Channel
+from fencepost.web.data.edits import Remedy
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.schemas import OrmSchema
@@ -48,6 +49,7 @@ from fencepost.web.replay.locks import answer_probes
 from fencepost.web.replay.messages import (
     CreateTables,
     Executing,
+    ForkWithEdits,
     Prepare,
     ReplaySetup,
     Responded,
@@ -64,6 +66,8 @@ MIGRATION_GC_THRESHOLD = 50_000
 
 With the default, collections would keep going over the heap of the test process, and copy its pages.
 """
+
+_T = TypeVar("_T")
 
 _REDIRECTIONS: dict[OrmName, type[Redirection]] = {
     OrmName.DJANGO: DjangoRedirection,
@@ -104,6 +108,8 @@ class ForkServer:
             match message:
                 case Prepare():
                     self._channel.send(_attempt("cannot be redirected to PostgreSQL", self._prepare, message.setup))
+                case ForkWithEdits():
+                    self._fork_with_edits(attachments[0], message.edits)
                 case CreateTables():
                     self._in_fork(attachments, functools.partial(self._create_tables, message))
                 case StartReplay():
@@ -115,11 +121,7 @@ class ForkServer:
     def _in_fork(self, attachments: Sequence[Channel], function: Callable[[], object]) -> None:
         """Run a function in a new process, and send its result through the channel."""
         channel, lifeline = attachments
-        _reap_children()
-        self._allow_forks(allowed=True)
-        pid = fork()
-        self._allow_forks(allowed=False)
-        if pid != 0:
+        if self._fork() != 0:
             channel.close()
             lifeline.close()
             return
@@ -136,6 +138,22 @@ class ForkServer:
             channel.send(InternalFailure.of(error))
         finally:
             _exit(1)
+
+    def _fork_with_edits(self, channel: Channel, edits: Remedy) -> None:
+        """Return in both processes. The new one serves the channel from then on."""
+        if self._fork() != 0:
+            channel.close()
+            return
+        self._channel.close()
+        self._channel = channel
+        channel.send(_attempt("cannot be edited", apply_edits, edits))
+
+    def _fork(self) -> int:
+        _reap_children()
+        self._allow_forks(allowed=True)
+        pid = fork()
+        self._allow_forks(allowed=False)
+        return pid
 
     def _allow_forks(self, *, allowed: bool) -> None:
         if self._sandbox is not None:
@@ -253,11 +271,11 @@ def _reap_children() -> None:
             pass
 
 
-def _attempt(complaint: str, function: Callable[[ReplaySetup], object], setup: ReplaySetup) -> object:
+def _attempt(complaint: str, function: Callable[[_T], object], argument: _T) -> object:
     """Return the result of a function, or else the reason why the request is not examined."""
     try:
         with blaming_release():
-            return function(setup)
+            return function(argument)
     except NotExamined as obstacle:
         return obstacle
     except UnsupportedRelease as error:

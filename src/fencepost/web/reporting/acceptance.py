@@ -9,7 +9,7 @@ Invariants
 - Only a full run replaces a legacy entry that has moved, since no other run knows all that the entry accepts.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -29,7 +29,7 @@ from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import NotExamined, Tolerance
 from fencepost.web.data.options import Budget
 from fencepost.web.data.results import EndpointResult
-from fencepost.web.reporting.causes import Cause, key_of, names_of
+from fencepost.web.reporting.causes import Cause, functions_of, key_of, names_of
 from fencepost.web.reporting.matching import Matching, may_stand_for, names_endpoint_of
 from fencepost.web.reporting.reach import Reach
 
@@ -53,6 +53,10 @@ class Acceptance:
 
     def accepts(self, finding: Finding) -> bool:
         return self._matching.accepts(finding)
+
+    def may_know(self, finding: Finding) -> bool:
+        """Return whether a finding is like an accepted one, whether or not that entry accepts it."""
+        return (self._matching.entry_for(finding) or self._likely_entry(finding)) is not None
 
     def remark_on(self, finding: Finding) -> str:
         """Return what the file says about a finding, or why its nearest entry does not accept it."""
@@ -211,8 +215,9 @@ class Acceptance:
 
         remaining_tests = tuple(test for test in old.sighting.tests if not self._scope.is_gone(test))
         accepts_all = not any(self._matching.objection(old, finding) for finding in self._matching.found[old.key])
-        knows_code = old.is_legacy or set(new.fingerprints) <= set(old.fingerprints)
-        is_up_to_date = accepts_all and knows_code and remaining_tests == old.sighting.tests
+        knows_code = old.is_legacy or {*new.functions, *new.fingerprints} <= {*old.functions, *old.fingerprints}
+        former_urls = self._former_urls(old, new)
+        is_up_to_date = accepts_all and knows_code and remaining_tests == old.sighting.tests and not former_urls
         knows_all_tests = not old.is_legacy or self._reach.is_full
         may_narrow = knows_all_tests and self._has_looked_for(old)
         if may_narrow:
@@ -221,28 +226,43 @@ class Acceptance:
             return old
         if old.is_note and not new.is_note:  # an accepted error includes the notes at its key
             return new
-        return _merged(replace(old, sighting=replace(old.sighting, tests=remaining_tests)), new)
+        return _merged(replace(old, sighting=replace(old.sighting, tests=remaining_tests)), new, former_urls)
+
+    def _former_urls(self, old: AcceptedFinding, new: AcceptedFinding) -> set[str]:
+        """Return the endpoints of an entry that no test uses any more, if others have taken their place."""
+        if set(new.sighting.endpoints) <= set(old.sighting.endpoints) or not self._reach.has_whole_suite:
+            return set()
+        return {name for name in old.sighting.endpoints if not self._reach.is_in_use(name)}
 
     def _entry_for(self, findings: Sequence[Finding], group: Key | None) -> AcceptedFinding:
         """Return an entry for the errors at one key, or for the notes if there are no errors."""
         finding = findings[0]
         peers = [each for each in findings if each.is_harmful == finding.is_harmful]
+        key = key_of(finding, self._scope.root)
+        functions = {name for each in peers for name in functions_of(each, self._scope.root)}
+        hashes = {text for each in peers for text in (*each.trail.hashes, each.trail.first_step)}
         return AcceptedFinding(
-            key=key_of(finding, self._scope.root),
+            key=key,
             symptom=min((each.symptom for each in peers), key=lambda symptom: symptom.rank),
             is_note=not finding.is_harmful,
             affects=tuple(sorted({name for each in peers for name in each.affects})),
             sighting=self._reach.sighting_of(peers),
             guilty=tuple(dict.fromkeys(one_line(name) for each in peers for name in each.guilty)),
-            fingerprints=tuple(sorted({each.fingerprint for each in peers} - {""})),
+            untried_partners=self._reach.untried_partners_of(peers),
+            functions=tuple(sorted(functions - {key.place})),
+            fingerprints=tuple(sorted(hashes - {""})),
             part_of=group,
         )
 
 
-def _merged(old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
+def _merged(old: AcceptedFinding, new: AcceptedFinding, former_urls: Collection[str]) -> AcceptedFinding:
     """Return an entry that accepts what either of them does."""
+
+    def united(names: tuple[str, ...], others: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(name for name in dict.fromkeys(names + others) if name not in former_urls)
+
     sighting = Sighting(
-        endpoints=tuple(dict.fromkeys(old.sighting.endpoints + new.sighting.endpoints)),
+        endpoints=united(old.sighting.endpoints, new.sighting.endpoints),
         tests=tuple(dict.fromkeys(old.sighting.tests + new.sighting.tests)),
         is_pair=old.sighting.is_pair or new.sighting.is_pair,
         budget=max(old.sighting.budget, new.sighting.budget, key=Budget.of),
@@ -252,6 +272,8 @@ def _merged(old: AcceptedFinding, new: AcceptedFinding) -> AcceptedFinding:
         symptom=min(old.symptom, new.symptom, key=lambda symptom: symptom.rank),
         affects=() if old.is_legacy else tuple(sorted({*old.affects, *new.affects})),
         sighting=sighting,
-        guilty=tuple(dict.fromkeys(old.guilty + new.guilty)) if old.guilty else (),
+        guilty=united(old.guilty, new.guilty) if old.guilty else (),
+        untried_partners=() if old.is_legacy else united(old.untried_partners, new.untried_partners),
+        functions=() if old.is_legacy else tuple(sorted({*old.functions, *new.functions})),
         fingerprints=() if old.is_legacy else tuple(sorted({*old.fingerprints, *new.fingerprints})),
     )

@@ -8,7 +8,7 @@ Two functions are also joined if their worst findings are the same bug, as when 
 Accepted entries and regression tests are finer: there is one for each ``Key``.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -38,12 +38,31 @@ class Cause:
 
     @property
     def parts(self) -> list[Finding]:
-        """The worst finding for each key and symptom. The others repeat it with another test or scenario."""
-        parts: dict[Hashable, Finding] = {}
-        for finding in self.findings:
-            part = function_of(finding), finding.subject, hazard_of(finding.scenario), finding.symptom
-            parts.setdefault(part, finding)
-        return list(parts.values())
+        """The worst finding for each bug and symptom. The others repeat it with another test or scenario."""
+        return one_of_each_bug(self.findings, lambda each: each.symptom)
+
+
+def one_of_each_bug(findings: Iterable[Finding], aspect: Callable[[Finding], object]) -> list[Finding]:
+    """Return the findings that repeat no earlier one with the same aspect."""
+    firsts: list[Finding] = []
+    for finding in findings:
+        if not any(aspect(each) == aspect(finding) and _is_repeat(finding, each) for each in firsts):
+            firsts.append(finding)
+    return firsts
+
+
+def have_same_key(one: Finding, other: Finding) -> bool:
+    is_same_hazard = hazard_of(one.scenario) == hazard_of(other.scenario)
+    return is_same_hazard and (function_of(one), one.subject) == (function_of(other), other.subject)
+
+
+def _is_repeat(one: Finding, other: Finding) -> bool:
+    """Return whether two findings show one bug. A function may have two in one table, each after a read of its own."""
+    if not have_same_key(one, other):
+        return False
+    if one.stale_read and other.stale_read:
+        return one.stale_read == other.stale_read
+    return one.is_exception or other.is_exception or not one.affects.isdisjoint(other.affects)
 
 
 def find_causes(findings: Iterable[Finding], notes: Sequence[Finding] = ()) -> list[Cause]:
@@ -108,6 +127,11 @@ def key_of(finding: Finding, root: Path) -> Key:
     The first test to reach the code decides the endpoint, the scenario and the symptom, so a key has none.
     """
     return _key(finding, finding.diagnostic.location, finding.endpoints[0], finding.subject, root)
+
+
+def functions_of(finding: Finding, root: Path) -> set[str]:
+    """Return the functions on the trail of a finding, each as the place of a key."""
+    return {place_of(each, root) for each in finding.trail.functions}
 
 
 def former_keys_of(finding: Finding, root: Path) -> set[Key]:

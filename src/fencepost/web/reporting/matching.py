@@ -1,11 +1,25 @@
 """Decides which entry of ``fencepost-accepted.toml`` accepts a finding, and says why the nearest one does not.
 
-An entry *applies* to a finding with its key or its fingerprint, or to the finding that has replaced its own at the same
-endpoint. It *accepts* that finding if it names the guilty endpoint, and the harm is no worse and no wider.
+A race or a crash is identified by its code:
+
+where it is
+    Its key, which names the function to fix and what is wrong. Or its ``Trail``, as long as no function on that has
+    changed, whatever those are called and whichever of them gets the blame.
+who gets there
+    Its handler: the view, the task or the command. Another handler that lacks a lock is another bug. A test that calls
+    a function of the trail is none.
+
+A URL, the name of a parameter and a test only say how a run has met that code. An endpoint is a name for its handler,
+and passes to another URL when no test uses it any more.
+
+An entry *applies* to a finding with its key or its trail, or to the finding that has replaced its own at the same
+endpoint. It *accepts* that finding if it has the handler, and the harm is no worse and no wider.
 
 The harm of one race depends on the request that shows it: a large order also loses bonus points, and a small one does
-not. So an entry accepts any harm that another test shows in unchanged code. If its own test shows more harm, the cause
-must be an edit elsewhere.
+not. So an entry accepts any harm that another test shows on its unchanged trail. If its own test shows more harm, the
+cause must be an edit elsewhere. If that test is gone, any other may be the same one under a new name.
+The harm also depends on the partner, and the order of the tests decides which pairs are raced. So an entry lists the
+partners that were left out. Wider harm with any other partner is that of new code.
 
 A *legacy* entry, of release 0.6 or 0.7, has no ``affects`` and names only some of its endpoints. Its key may be one
 that its finding no longer gets. It must go on accepting that finding, or an upgrade would fail the run.
@@ -14,10 +28,10 @@ that its finding no longer gets. It must go on accepting that finding, or an upg
 from collections.abc import Sequence
 
 from fencepost.base.text import listed
-from fencepost.findings.accepted import AcceptedFinding, Key
+from fencepost.findings.accepted import AcceptedFinding, Key, place_of
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.findings import Finding, Scenario
-from fencepost.web.reporting.causes import by_key, former_keys_of, key_of, names_of
+from fencepost.web.reporting.causes import by_key, former_keys_of, functions_of, key_of, names_of
 from fencepost.web.reporting.ranking import importance
 from fencepost.web.reporting.reach import Reach
 
@@ -72,33 +86,62 @@ class Matching:
             finding
             for key, findings in self.found.items()
             for finding in findings
-            if key in self._new_keys[entry] or finding.fingerprint in entry.fingerprints
+            if key in self._new_keys[entry] or _is_on_trail(finding, entry)
         ]
         others = [finding for finding in related if self.entry_for(finding) == entry]
         return [finding for finding in own + others if may_stand_for(entry, finding)]
 
     def _has_same_code(self, entry: AcceptedFinding, finding: Finding) -> bool:
         is_same_rank = finding.is_harmful != entry.is_note
-        return is_same_rank and finding.fingerprint in entry.fingerprints and self._is_for_endpoint(entry, finding)
+        return is_same_rank and _is_on_trail(finding, entry) and self._is_for_endpoint(entry, finding)
 
     def _is_other_sample(self, entry: AcceptedFinding, finding: Finding) -> bool:
-        """Return whether a finding is the race of an entry, between the same endpoints, as another test shows it."""
-        if not self._has_same_code(entry, finding) or not _are_among(finding.endpoints, entry.sighting.endpoints):
+        """Return whether a finding is the race of an entry, against no new partner, as another test shows it."""
+        partners = [name for name in finding.endpoints if name not in finding.guilty[:1]]
+        edited = {endpoint for _, endpoint in self._reach.results.edits.links}
+        known = [*entry.sighting.endpoints, *(name for name in entry.untried_partners if name not in edited)]
+        has_new_partner = not _are_among(partners, known) and not self._has_lost(entry.sighting.endpoints, entry)
+        if has_new_partner or not self._has_same_code(entry, finding):
             return False
-        parts = [each for each in self._entries if finding.fingerprint in each.fingerprints]
-        return bool(set(self._reach.sighting_of([finding]).tests).difference(*(each.sighting.tests for each in parts)))
+        own_tests = {test for each in self._entries if _is_on_trail(finding, each) for test in each.sighting.tests}
+        is_other_test = not own_tests.issuperset(self._reach.sighting_of([finding]).tests)
+        return is_other_test and not any(map(self._reach.scope.is_gone, entry.sighting.tests))
 
     def _is_for_endpoint(self, entry: AcceptedFinding, finding: Finding) -> bool:
         """Return whether an entry names the guilty endpoint of a finding, or one that stands for it."""
         suspects = _suspects(entry)
         if _blames_one_of(suspects, finding, entry):
             return True
-        is_same_code = finding.fingerprint in entry.fingerprints
-        if is_same_code and any(self._reach.is_gone(name, entry.sighting) for name in suspects):
+        if self._has_handler(entry, finding):
+            # Two URLs that are both in use may lead to one view, and only one of them through a lock.
+            is_direct_call = any(call.endpoint in finding.guilty for call in finding.direct_calls)
+            if is_direct_call or not all(map(self._reach.is_in_use, suspects)):
+                return True
+        is_same_code = _is_on_trail(finding, entry)
+        if self._has_lost(suspects, entry) and (is_same_code or self._is_sent_by_own_test(entry, finding)):
             return True
         # What writes during a GET is mostly a middleware, and whichever GET comes first stands in for all others.
         is_middleware = any(name.startswith("GET ") for name in suspects) and (is_same_code or not entry.fingerprints)
         return is_middleware and key_of(finding, self._root).place == entry.key.place
+
+    def _has_handler(self, entry: AcceptedFinding, finding: Finding) -> bool:
+        """Return whether the handler of a finding is a function of an entry, by its stored or its present name."""
+        functions = {entry.key.place, *entry.functions}
+        has_lost_endpoint = self._has_lost(_suspects(entry), entry)
+        for other in self._reach.results.findings:
+            if _is_on_trail(other, entry) and (has_lost_endpoint or _blames_one_of(_suspects(entry), other, entry)):
+                functions.update(functions_of(other, self._root))
+        return finding.trail.handler is not None and place_of(finding.trail.handler, self._root) in functions
+
+    def _has_lost(self, endpoints: Sequence[str], entry: AcceptedFinding) -> bool:
+        return any(self._reach.is_gone(name, entry.sighting) for name in endpoints)
+
+    def _is_sent_by_own_test(self, entry: AcceptedFinding, finding: Finding) -> bool:
+        """Return whether an entry does not know its handler, but its test now writes at the guilty endpoint."""
+        endpoints = self._reach.results.endpoints
+        tests = {test for name in finding.guilty if name in endpoints for test in endpoints[name].writing_tests}
+        is_at_key = key_of(finding, self._root) == entry.key
+        return is_at_key and not entry.functions and not tests.isdisjoint(entry.sighting.tests)
 
     def _moves(self, entry: AcceptedFinding) -> set[Key]:
         """Return the keys of the findings that have replaced those of an entry, as when a helper was extracted.
@@ -159,6 +202,18 @@ def may_stand_for(entry: AcceptedFinding, finding: Finding) -> bool:
 
 def names_endpoint_of(entry: AcceptedFinding, finding: Finding) -> bool:
     return any(_are_among([endpoint], entry.sighting.endpoints) for endpoint in finding.endpoints)
+
+
+def _is_on_trail(finding: Finding, entry: AcceptedFinding) -> bool:
+    """Return whether an entry has all code of a finding unchanged, and its first step or some of its harm.
+
+    The last lets the blame move. With one row, the stale read of a loop may look like that of the helper within it.
+    """
+    trail = finding.trail
+    if trail.former_hash in entry.fingerprints:
+        return True
+    is_same_race = trail.first_step in entry.fingerprints or not finding.affects.isdisjoint(entry.affects)
+    return is_same_race and bool(trail.hashes) and trail.hashes.issubset(entry.fingerprints)
 
 
 def _suspects(entry: AcceptedFinding) -> Sequence[str]:

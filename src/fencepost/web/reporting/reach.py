@@ -106,11 +106,21 @@ class Reach:
             budget=self.effort.budget,
         )
 
+    def untried_partners_of(self, findings: Sequence[Finding]) -> tuple[str, ...]:
+        """Return the endpoints that another order of the tests may race against the guilty ones of these races."""
+        pairs = self.results.pairs
+        guilty = {name for each in findings if each.scenario is not Scenario.CRASH for name in each.guilty}
+        untried = [pair for pair in (*pairs.left_out, *pairs.unstaged) if guilty.intersection(pair)]
+        return tuple(sorted({one_line(name) for pair in untried for name in pair if name not in guilty}))
+
     def is_gone(self, endpoint: str, sighting: Sighting) -> bool:
         """Return whether no test uses an endpoint of a sighting any more, as after it was renamed."""
-        used = {*self.results.known_endpoints, *self.results.edits.unaffected}
         have_tests_run = all(self.scope.outcomes.get(test) or self.scope.is_gone(test) for test in sighting.tests)
-        return have_tests_run and not any(endpoint in names_of(name) for name in used)
+        return have_tests_run and not self.is_in_use(endpoint)
+
+    def is_in_use(self, endpoint: str) -> bool:
+        used = {*self.results.known_endpoints, *self.results.edits.unaffected}
+        return any(endpoint in names_of(name) for name in used)
 
     def has_repeated(self, test: str, endpoint: str) -> bool:
         """Return whether the requests of a test to an endpoint have had their turn, perhaps under a new name."""

@@ -102,9 +102,16 @@ class Report:
 
     @cached_property
     def failing(self) -> list[Cause]:
-        """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new."""
+        """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new.
+
+        Those that may be accepted races in a new guise come last. Otherwise those in changed code come first.
+        """
+
+        def rank(cause: Cause) -> tuple[bool, bool]:
+            return all(map(self.acceptance.may_know, filter(self.is_error, cause.findings))), not self.is_changed(cause)
+
         causes = find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
-        return sorted(joined_by_fix(causes, self.results.fixes), key=lambda cause: not self.is_changed(cause))
+        return sorted(joined_by_fix(causes, self.results.fixes), key=rank)
 
     @cached_property
     def accepted(self) -> list[Cause]:

@@ -2,7 +2,7 @@
 
 import contextlib
 import functools
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Self
 
@@ -140,6 +140,15 @@ class RequestRace:
                     self.found.append(result.with_final_rank())
                     self._confirmed_causes.add(race.harm.cause)
         return self.found[known:]
+
+    def first_suspect(self, matters: Callable[[Harm], bool]) -> HarmfulRace | None:
+        """Search only until a schedule does harm that matters. That is neither confirmed nor shrunk."""
+        with self._executing():
+            for execution in self._executions:
+                race = None if execution.is_recalled else self._judge_latest()
+                if isinstance(race, HarmfulRace) and matters(race.harm):
+                    return race
+        return None
 
     @contextlib.contextmanager
     def _executing(self) -> Iterator[None]:

@@ -22,7 +22,7 @@ from typing import TypeVar
 
 from fencepost.schedules.executions import Refusal
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.edits import Edit, Remedy, SourceEdit, UniqueConstraint
+from fencepost.web.data.edits import Edit, Remedy, UniqueConstraint, with_milder_locks
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
 from fencepost.web.data.jobs import Features, FixProgress, Job, JobState, unique_features
@@ -281,7 +281,7 @@ def _successors(rejection: Rejection, earlier: Sequence[Rejection]) -> list[Reme
     if error is None or extending_was_futile:
         return []
     if error.refusal is Refusal.DEADLOCK and not error.remedies:
-        return [tuple((edit.milder or edit) if isinstance(edit, SourceEdit) else edit for edit in remedy)]
+        return [with_milder_locks(remedy)]
     return [remedy + each for each in error.remedies]
 
 

@@ -50,9 +50,16 @@ class Idioms(ABC):
     def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
         """Yield the ways to make an effect happen after the commit."""
 
+    @abstractmethod
+    def milder(self, code: str) -> str:
+        """Return code with ``FOR NO KEY UPDATE`` in place of ``FOR UPDATE``."""
+
     def with_fallback(self, lock: SourceEdit) -> SourceEdit:
-        """Return a lock with its ``milder`` form, if it has one."""
-        return lock
+        """Return a lock with its ``milder`` form, which neither blocks nor awaits an insert that refers to the row."""
+        splices = tuple(each._replace(text=self.milder(each.text)) for each in lock.splices)
+        caveats = (*lock.caveats, "only PostgreSQL has this mode of a lock")
+        milder = replace(lock, instruction=self.milder(lock.instruction), splices=splices, caveats=caveats)
+        return replace(lock, milder=milder)
 
     def _loops_with_effects(self) -> Iterator[ast.stmt | ast.expr]:
         """Yield the function's loops that send mails, enqueue tasks or call services, and its calls of such loops.
@@ -121,17 +128,8 @@ class DjangoIdioms(Idioms):
             lines.append(f"{variable.name}.refresh_from_db()")
         return lines, []
 
-    def with_fallback(self, lock: SourceEdit) -> SourceEdit:
-        """``FOR UPDATE`` also blocks each insert that refers to the row, which ``FOR NO KEY UPDATE`` does not."""
-
-        def milder(code: str) -> str:
-            return code.replace("select_for_update(", "select_for_update(no_key=True, ").replace(", )", ")")
-
-        splices = tuple(each._replace(text=milder(each.text)) for each in lock.splices)
-        caveats = (*lock.caveats, "only PostgreSQL supports `no_key`")
-        return replace(
-            lock, milder=replace(lock, instruction=milder(lock.instruction), splices=splices, caveats=caveats)
-        )
+    def milder(self, code: str) -> str:
+        return code.replace("select_for_update(", "select_for_update(no_key=True, ").replace(", )", ")")
 
     def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
         """Defer a call that makes no write. Unlike a lambda, ``partial`` evaluates the arguments at once."""
@@ -227,6 +225,11 @@ class SqlAlchemyIdioms(Idioms):
         if reloads:  # the model may load its relationships with outer joins
             options = f'with_for_update={{"of": {variable.model}}}'
         return [f"{'await ' if variable.is_async else ''}{session}.refresh({variable.name}, {options})"], imports
+
+    def milder(self, code: str) -> str:
+        code = code.replace(".with_for_update(", ".with_for_update(key_share=True, ").replace(", )", ")")
+        code = code.replace("with_for_update={", 'with_for_update={"key_share": True, ')
+        return code.replace("with_for_update=True", 'with_for_update={"key_share": True}')
 
     def deferrals(self, effect: CallStack) -> Iterator[SourceEdit]:
         function = self.function

@@ -6,17 +6,18 @@ from dataclasses import replace
 from itertools import dropwhile
 
 from fencepost.base.call_sites import CallStack
+from fencepost.findings.diagnostics import Location
 from fencepost.findings.locations import location_of
 from fencepost.web.adapters.orms.variables import Namespace, Variable, Variables
 from fencepost.web.data.edits import Remedy, SourceEdit, UniqueConstraint
-from fencepost.web.data.findings import Finding
+from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.units import FunctionName
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.blame import enclosing_lines
-from fencepost.web.explanation.fixes.candidates import Lock, candidates_for, parents_sought
+from fencepost.web.explanation.fixes.candidates import Lock, locks_against, parents_sought, steps_without_lock
 from fencepost.web.explanation.fixes.functions import Function, abbreviated
 from fencepost.web.explanation.fixes.idioms import DjangoIdioms, Idioms, SqlAlchemyIdioms
 from fencepost.web.explanation.places import ReadWindow, SoloStep, find_window, is_lock, steps_around
@@ -38,37 +39,41 @@ def for_race(finding: Finding, race: HarmfulRace) -> Iterator[Remedy]:
     window = find_window(race, finding.scenario, race.baseline.parts)
     if window is None:
         return
-    candidates = list(candidates_for(race, finding.scenario, window))
-    yield from ((each,) for each in candidates if isinstance(each, UniqueConstraint))
+    yield from ((each,) for each in steps_without_lock(race, window) if isinstance(each, UniqueConstraint))
+    yield from locks_for(race, finding.scenario, window)
+
+
+def locks_for(race: HarmfulRace, scenario: Scenario, window: ReadWindow) -> Iterator[Remedy]:
+    """Yield the remedies that take a lock. This takes a few runs, so the testbed must be set."""
     part = race.baseline.parts[window.actor]
-    locks = [each for each in candidates if isinstance(each, Lock)]
-    if idioms := _idioms(finding, part, window.alone):
-        yield from _locks(idioms, window, locks, _variables(idioms, part))
-    for lock in locks:  # the first stale read may be in a caller
+    idioms = _idioms(window.place.location, part, window.alone)
+    if idioms is None:
+        return
+    locks = locks_against(race, scenario, window)
+    for lock in locks:  # the first stale read may be in a caller, and then no later lock can work
         lines = enclosing_lines(lock.window.read.request.stack, lock.window.act.stack)
-        caller = Function.at(lines[0]) if lines and lock.way else None
-        if caller and idioms and idioms.function.line_in(lines or ()) is None:
+        if lines and idioms.function.line_in(lines) is None and (caller := Function.at(lines[0])):
             outer = replace(idioms, function=caller)
             yield from _locks_on(outer, lock.window, _variables(outer, part), lock.table)
+    yield from _locks(idioms, window, locks, _variables(idioms, part))
 
 
 def for_crash(finding: Finding, crash: HarmfulCrash) -> Iterator[Remedy]:
     steps = steps_around(crash)
-    idioms = _idioms(finding, crash.parts[1], crash.once)
+    idioms = _idioms(finding.diagnostic.location, crash.parts[1], crash.once)
     if idioms and steps:
         yield from _all_or_nothing(idioms, *steps)
 
 
 def for_early_start(finding: Finding, part: ActorPart, once: RequestRun, task: EarlyTask) -> Iterator[Remedy]:
-    if idioms := _idioms(finding, part, once):
+    if idioms := _idioms(finding.diagnostic.location, part, once):
         yield from _all_or_nothing(
             idioms, SoloStep(task.steps - 1, task.stack), SoloStep.of(unseen_writes(task, once)[-1])
         )
 
 
-def _idioms(finding: Finding, part: ActorPart, alone: RequestRun) -> Idioms | None:
+def _idioms(location: Location | None, part: ActorPart, alone: RequestRun) -> Idioms | None:
     """Return those for the function of a finding. A view that has inherited all of its methods has none."""
-    location = finding.diagnostic.location
     sites = (site for action in alone.execution.actions if action.request for site in action.request.stack)
     site = next((each for each in sites if location and location_of(each).is_in_function_of(location)), None)
     function = Function.at(site) if site else None

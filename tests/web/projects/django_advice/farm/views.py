@@ -138,7 +138,7 @@ def complain(request):
 
 
 def weigh(request):
-    """Both requests can reset the scale before either reads the crate, so a lock on the crate comes too late."""
+    """Both requests can reset the scale before either reads the crate, unless that is in the transaction, too."""
     Scale.objects.update(grams=0)
     crate = Crate.objects.get(pk=1)
     crate.is_weighed = True
