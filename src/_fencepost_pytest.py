@@ -5,8 +5,10 @@ if the option is given or a test uses a fixture.
 """
 
 import sys
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
+from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -62,6 +64,11 @@ def add_options(add: Callable[..., object]) -> None:
         "--fencepost-changed",
         metavar="REF",
         help="examine only the requests that can reach code which differs from this Git revision",
+    )
+    add(
+        "--fencepost-one-pass",
+        action="store_true",
+        help="with --fencepost-changed, record all requests at once instead of running the affected tests twice",
     )
     add(
         "--fencepost-shard",
@@ -122,6 +129,7 @@ def _add_ini_options(parser: pytest.Parser) -> None:
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
     parser.addini("fencepost_sqlite_only", "production uses SQLite, so a request may fail on PostgreSQL", type="bool")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
+    parser.addini("fencepost_users", "tables of users, if --fencepost does not recognize them", type="args")
     parser.addini("fencepost_errors", "symptoms that fail --fencepost even without evidence", type="args")
     parser.addini("fencepost_notes", "symptoms that never fail --fencepost", type="args")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
@@ -131,10 +139,20 @@ def _add_ini_options(parser: pytest.Parser) -> None:
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """This comes before the project is imported."""
     arguments = early_config.known_args_namespace
+    if arguments.fencepost and _PlainImports not in sys.meta_path:
+        sys.meta_path.insert(0, _PlainImports)
     if arguments.fencepost and arguments.fencepost_changed is not None and not _platform_problem():
         from fencepost.web.plugin.changed import start_watching  # noqa: PLC0415 - see above
 
         start_watching(early_config, arguments.fencepost_changed)
+
+
+class _PlainImports:
+    """A finder that comes before pytest's. That would rewrite the assertions of Fencepost, which takes seconds."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /) -> ModuleSpec | None:
+        return PathFinder.find_spec(name, path) if name.startswith("fencepost.") else None
 
 
 def pytest_configure(config: pytest.Config) -> None:

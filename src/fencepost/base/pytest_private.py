@@ -1,7 +1,9 @@
 """All uses of pytest's private attributes. See ``fencepost.base.private``."""
 
 import ast
+import os
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -24,6 +26,30 @@ def run_test(item: pytest.Item, *, nextitem: pytest.Item | None, log: bool = Tru
     """Run the setup, the call and the teardown. The public hook does not return the reports."""
     run = PYTEST.module("_pytest.runner").runtestprotocol
     return list(run(item, log=log, nextitem=nextitem))
+
+
+def tear_down_fixtures(session: pytest.Session) -> None:
+    """Tear down the fixtures of all scopes, as the end of a session does."""
+    PYTEST.get(session, "_setupstate").teardown_exact(None)
+
+
+def move_temporary_directories(config: pytest.Config, directory: Path) -> None:
+    """Let ``tmp_path`` and its relatives use an existing directory from now on."""
+    if config.pluginmanager.has_plugin("tmpdir"):
+        patch_permanently(PYTEST.get(config, "_tmp_path_factory"), "_basetemp", directory.resolve())
+
+
+def silence_output(config: pytest.Config) -> None:
+    """Send the output of this process nowhere. pytest's capture has copies of the descriptors, so it starts anew."""
+    capture: Any = config.pluginmanager.get_plugin("capturemanager")
+    if capture is not None:
+        capture.stop_global_capturing()
+    nowhere = os.open(os.devnull, os.O_RDWR)
+    for descriptor in (0, 1, 2):
+        os.dup2(nowhere, descriptor)
+    if capture is not None:
+        capture.start_global_capturing()
+        capture.suspend_global_capture()
 
 
 def copy_node_id(source: pytest.Item, target: pytest.Item) -> None:

@@ -364,6 +364,32 @@ def test_an_edit_to_a_model_or_a_template_affects_only_what_can_use_it(tmp_path,
     assert (code_of(impact), reasons_of(impact)) == (expected, [])
 
 
+@pytest.mark.parametrize(
+    ("bases", "is_model"),
+    [
+        ("class Dated(models.Model): ...\nclass Base(Dated): ...", True),
+        ("class Base(DeclarativeBase): ...", True),
+        ("class Base(View): ...", False),
+        ("class Base(DeclarativeBase): ...\nclass Base(View): ...", False),
+    ],
+)
+@pytest.mark.unit
+def test_a_class_is_a_model_if_its_base_in_the_project_is_one(tmp_path, bases, is_model):
+    files = {
+        "shop/bases.py": bases,
+        "shop/models.py": "from shop.bases import Base\nclass Pass(Base):\n def punch(self): ...",
+        "shop/views.py": "from shop.models import Pass\n@app.get('/')\ndef show(): Pass, 'new'",
+    }
+    assert ("Pass.punch" not in impact_in(tmp_path, files).callees) == is_model
+
+
+@pytest.mark.parametrize(("field", "kind"), [("models.TextField()", "MODEL"), ("forms.CharField()", "CLASS")])
+@pytest.mark.unit
+def test_a_class_with_a_base_of_a_library_is_a_model_if_it_has_a_field_of_one(field, kind):
+    definitions = definitions_in("models.py", parse(f"class Note(Stamped): text = {field}".encode()), Modules([]))
+    assert definitions[-1].kind.name == kind
+
+
 @pytest.mark.unit
 def test_a_constant_of_a_module_that_is_handed_around_affects_what_may_read_it(tmp_path):
     bodies = {
@@ -446,9 +472,7 @@ def watched(tmp_path, monkeypatch, request):
                 patch.setattr(request.node, "path", tmp_path / "test_it.py")
                 unaffected = watch.end_test(request.node, "test", results)
             is_affected = [trace not in unaffected for trace in traces]
-            return SimpleNamespace(
-                is_affected=is_affected, reason="".join(results.edits.reasons_for_all), is_idle=watch.is_idle
-            )
+            return SimpleNamespace(is_affected=is_affected, reason="".join(results.edits.reasons_for_all))
 
         with contextlib.nullcontext() if is_early else watch.installed():
             return importlib.import_module("edited_module"), run_test
@@ -528,19 +552,28 @@ def test_a_mark_adds_no_line_to_the_coverage(watched):
 
 @pytest.mark.unit
 def test_any_other_file_matters_once_it_is_opened(watched, tmp_path):
-    _, run_test = watched("SUFFIX = '.sql'", other_files={"shop/credit.sql": "new", "bank/credit.sql": ""})
+    _, run_test = watched("", other_files={"shop/credit.sql": "new", "bank/credit.sql": ""})
     read, read_other = ((tmp_path / name / "credit.sql").read_text for name in ("shop", "bank"))
     assert run_test(read_other, (read,), list).is_affected == [False, True]
-    assert run_test(list) == SimpleNamespace(is_affected=[False], reason="", is_idle=False)
+    assert run_test(list) == SimpleNamespace(is_affected=[False], reason="")
     assert run_test(read).is_affected == [True]
     assert run_test(list).reason == "shop/credit.sql has changed, and the tests have opened it"  # it may be cached
 
 
 @pytest.mark.unit
-def test_the_recording_waits_for_a_file_that_no_source_mentions(watched, tmp_path):
-    _, run_test = watched("", other_files={"ci/test.yml": "new"})
-    assert run_test().is_idle
-    assert not run_test(((tmp_path / "ci/test.yml").read_text,)).is_idle
+def test_a_file_that_the_application_opens_for_a_test_may_be_cached_for_any_request(watched, tmp_path):
+    module, run_test = watched("def load(path): path.read_text()", other_files={"sql/credit.sql": "new"})
+    outcome = run_test((lambda: module.load(tmp_path / "sql/credit.sql"),))
+    assert outcome.reason == "sql/credit.sql has changed, and the tests have opened it"
+
+
+@pytest.mark.parametrize(
+    ("pattern", "may_have_read"), [("*.sql", True), ("queries", True), ("queries/*", True), ("*.csv", False)]
+)
+@pytest.mark.unit
+def test_an_early_import_may_have_found_a_file_by_a_wildcard(watched, pattern, may_have_read):
+    _, run_test = watched(f"FILES = {pattern!r}", other_files={"queries/credit.sql": "new"}, is_early=True)
+    assert bool(run_test().reason) == may_have_read
 
 
 @pytest.mark.unit

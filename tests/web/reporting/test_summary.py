@@ -11,7 +11,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.web.adapters.tasks.base import Call
 from fencepost.web.data.findings import Consequence, Scenario
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
-from fencepost.web.data.results import Competition, Edits, EndpointResult, Exploration, Results, Skip
+from fencepost.web.data.results import NO_USER, Competition, Edits, EndpointResult, Exploration, Pairs, Results, Skip
 from fencepost.web.data.rules import Evidence, Rule
 from fencepost.web.data.units import UnitKind
 from fencepost.web.recording.recorder import Recorder
@@ -43,6 +43,26 @@ found:    1 new finding
 report:   results/web.html (or -v) has details
 help:     fix the findings, or accept them with --fencepost-accept"""
     )
+
+
+def test_a_second_bug_in_one_function_and_table_is_named_by_its_read():
+    first, second = (Location("shop/views.py", line, "buy", "Product.objects.get()") for line in (12, 15))
+    findings = [race(stale_read=first), race(stale_read=first, test="other"), race(stale_read=second, line=18)]
+    report = report_of(results_of(*findings))
+    assert "  also: lost-update of product in a race after the read at shop/views.py:15 in buy\n" in text_of(report)
+    assert len(report.failing[0].parts) == 2
+
+
+@pytest.mark.parametrize(("reasons", "count"), [([NO_USER, NO_USER], 1), ([NO_USER, "nothing is shared"], 0)])
+def test_a_run_that_recognizes_no_user_says_so_once(reasons, count):
+    skips = [{Skip(Competition.TWO_USERS, reason)} for reason in reasons]
+    endpoints = {f"POST /{number}": replace(examined(), skips=each) for number, each in enumerate(skips)}
+    assert text_of(report_of(results_of(endpoints=endpoints))).count("fencepost_users") == count
+
+
+def test_a_narrowed_run_names_the_pairs_that_it_has_left_out():
+    results = results_of(edits=Edits(unaffected={"PUT /a"}), pairs=Pairs(left_out={("POST /buy", "PUT /a")}))
+    assert "left out: POST /buy against PUT /a\n" in text_of(report_of(results, revision="main"))
 
 
 def test_the_consequence_decides_the_order_and_then_the_evidence_and_then_races_come_before_crashes():

@@ -25,6 +25,7 @@ KINDS = [
 STATUSES = {
     obstacles.Unsuitable: (0, 0, 0, 0),
     obstacles.Unrecorded: (2, 0, 0, 2),
+    obstacles.Unrepeatable: (2, 2, 2, 2),
     obstacles.NotExamined: (2, 0, 0, 2),
     obstacles.Unstaged: (2, 0, 0, 2),
     obstacles.Blocked: (2, 0, 0, 2),

@@ -66,6 +66,30 @@ def test_each_adapter_changes_a_key_and_reverses_a_list(project):
     }
 
 
+@pytest.mark.slow
+def test_two_different_items_may_share_a_new_name(project):
+    kitchen = project("flask_kitchen")
+    outcome = kitchen.run("-k", "dish")
+    assert errors(outcome) == {"dishes": {("server-error", "two keys and one new name")}}
+
+    kitchen.keep_regression_tests(outcome)
+    failures, passes = kitchen.run_regression_tests()
+    assert (len(failures), passes) == (1, 0)
+    upsert = (
+        'db.session.execute(db.text("INSERT INTO spice (name) VALUES (:spice) ON CONFLICT DO NOTHING"), request.json)'
+    )
+    kitchen.edit([("kitchen.py", "def add_dish():\n", f"def add_dish():\n    {upsert}\n")])
+    assert kitchen.run_regression_tests() == ([], 1)
+
+
+@pytest.mark.slow
+def test_a_deletion_is_no_excuse_if_the_other_request_has_completed_the_row(project):
+    findings = project("flask_kitchen").run("-k", "order or pour").report["findings"]
+    assert [(each["location"]["function"], each["symptom"]) for each in findings if each["harmful"]] == [
+        ("pour_away", "accepted-twice")
+    ]
+
+
 @pytest.mark.integration
 def test_two_accepted_requests_race_if_one_gets_the_other_refused(project):
     selection = ["test_recorded.py::test_ship", "test_recorded.py::test_cancel"]

@@ -136,14 +136,12 @@ def test_two_requests_are_paired_although_many_others_lie_between_them():
 
 
 @pytest.mark.unit
-def test_partners_change_no_choice_but_two_of_them_are_not_counted_as_left_out():
-    def members(*partners):
-        footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
-        return [member_with(name, footprint, is_partner=name in partners) for name in ("before", "edited", "later")]
-
+def test_two_partners_take_nothing_from_the_budget_and_are_not_counted_as_left_out():
+    footprint = Footprint(read=frozenset("t"), changed=frozenset({("t", "a")}))
+    members = [member_with(name, footprint, is_partner=name != "edited") for name in ("a", "b", "edited")]
     narrowed = Pool(1)
-    assert chosen_by(narrowed, members("before", "later")) == chosen_by(Pool(1), members()) == [("before", "edited")]
-    assert narrowed.left_out == {("edited", "later")}
+    assert chosen_by(narrowed, members) == [("a", "edited")]
+    assert narrowed.left_out == {("b", "edited")}
 
 
 @pytest.mark.unit

@@ -67,3 +67,13 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     reason = "a copy of the test's user gets the response 403 instead of 200"
     assert "POST /right/adopt" in outcome.report["skipped"]["two_users"][reason]
     assert "9 passed" in outcome.output
+
+
+@pytest.mark.slow
+def test_a_table_of_users_with_an_unusual_name_can_be_declared(project):
+    kitchen = project("flask_kitchen")
+    unaware = kitchen.run("-k", "taste")
+    assert (unaware.exit_status, unaware.summary.count("fencepost_users")) == (0, 1)
+    aware = kitchen.run("-k", "taste", "-o", "fencepost_users=cook chef")
+    assert contentions(aware) == [("POST /pots/<int:key>/taste", "lost-update", "pot", "two users")]
+    assert aware.report["caveats"] == ["chef in fencepost_users is no table of the database"]

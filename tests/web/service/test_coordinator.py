@@ -10,7 +10,7 @@ import pytest
 
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.footprints import Footprint
-from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote
+from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote, ResultsOfTest
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
@@ -97,7 +97,7 @@ def test_partners_do_not_hold_up_the_tests_and_wait_only_while_the_pool_would_ke
 
 def test_a_partner_stands_in_for_a_later_request_as_it_does_in_a_full_run():
     coordinator = Coordinator(Options())
-    coordinator.add_results(Results(endpoints={"a": EndpointResult(writing_requests=1)}))
+    coordinator.add_results(ResultsOfTest("", Results(endpoints={"a": EndpointResult(writing_requests=1)})))
     submit(coordinator, "a", is_partner=True, checkpoints=[mock.Mock()])
     submit(coordinator, "a")
     coordinator.note_end_of_tests()

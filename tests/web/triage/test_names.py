@@ -8,8 +8,9 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Declarations
+from fencepost.web.data.results import NO_USER
 from fencepost.web.data.rules import Rank, Rule, evidence_table
-from fencepost.web.scenarios.rivals.contentions import NO_USER, PRESUMED_PRIVATE
+from fencepost.web.scenarios.rivals.contentions import PRESUMED_PRIVATE
 from tests.web.conftest import PROJECTS
 
 MANUAL = Path(__file__).parents[3] / "docs" / "plugin.md"

@@ -117,6 +117,16 @@ class Job:
 
 
 @dataclass(frozen=True)
+class ResultsOfTest:
+    """Reports what a test process has seen of one test."""
+
+    test: str
+    results: Results
+    is_rerun: bool = False
+    """Whether the test has run before. These results then replace the earlier ones, so that each test counts once."""
+
+
+@dataclass(frozen=True)
 class OfferReader:
     """Offers a request that may show harm in any job; see ``scenarios/readers.py``. Its checkpoint is attached."""
 

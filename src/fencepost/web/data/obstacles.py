@@ -53,6 +53,13 @@ class Unreached(Unsuitable):
     remedy = "raise --fencepost-max-time"
 
 
+class Unrepeatable(Unsuitable):
+    """The second pass of a narrowed run has not recorded a request that the first one has seen."""
+
+    tolerance = Tolerance.NEVER
+    remedy = "let each run of the tests begin with the same state, or pass --fencepost-one-pass"
+
+
 class Unstaged(NotExamined):
     """No rows were found on which two different requests could race. The message is a whole sentence."""
 

@@ -40,6 +40,8 @@ class Declarations:
     """Tables on which nothing depends."""
     statistics: Sequence[str] = ()
     """Columns on which nothing depends, as ``TABLE.COLUMN``."""
+    users: Collection[str] = ()
+    """Tables with a row for each user. They have no wildcards."""
     exclusive: Sequence[str] = ()
     """Endpoints that never run twice at once, as in ``EndpointFilter``."""
     errors: Collection[str] = ()
@@ -78,6 +80,11 @@ class Declarations:
         statistics = [entry for entry in self.statistics if not any(fnmatchcase(name, entry) for name in names)]
         return [
             *(f"{entry} in fencepost_logs is no table of the database" for entry in logs),
+            *(
+                f"{entry} in fencepost_users is no table of the database"
+                for entry in self.users
+                if entry not in columns
+            ),
             *(f"{entry} in fencepost_statistics is no column of the database" for entry in statistics),
         ]
 
@@ -132,6 +139,7 @@ class Options:
     """The dotted paths of the functions that are units of work."""
     declarations: Declarations = field(default_factory=Declarations)
     tries_fixes: bool = False
+    has_one_pass: bool = False
 
 
 def parse_effects(lines: Iterable[str]) -> dict[str, object]:

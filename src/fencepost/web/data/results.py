@@ -11,6 +11,7 @@ from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
 from fencepost.web.data.retests import Bug
 from fencepost.web.data.rules import Rule
+from fencepost.web.data.traced import TracedUnit
 from fencepost.web.data.units import FunctionName
 from fencepost.web.data.writes import ExaminedRun, Use
 
@@ -40,6 +41,10 @@ class Competition(StrEnum):
     OVERLAP = "overlap"
     REDELIVERY = "redelivery"
     EARLY_START = "early_start"
+
+
+NO_USER = "no user or cart was recognized in the queries"
+"""A reason to skip ``Competition.TWO_USERS``."""
 
 
 class Skip(NamedTuple):
@@ -137,7 +142,9 @@ class Edits:
     unaffected_writes: set[Use] = field(default_factory=set)
     """The writes of those requests, as far as a full run could have examined them."""
     is_idle: bool = False
-    """Whether tests have run unrecorded, because no request could be affected."""
+    """Whether the tests have run untraced, because no request could be affected."""
+    units: list[TracedUnit] = field(default_factory=list)
+    """The units of all tests in their order, if the run has two passes."""
     links: dict[tuple[str, str], str] = field(default_factory=dict)
     """An edit that affects a request, by its test and its endpoint."""
     reasons_for_all: set[str] = field(default_factory=set)
@@ -150,6 +157,7 @@ class Edits:
 
     def add(self, other: "Edits") -> None:
         self.is_idle |= other.is_idle
+        self.units += other.units
         self.unaffected_writes |= other.unaffected_writes
         self.functions |= other.functions
         self.reached |= other.reached
@@ -175,7 +183,7 @@ class Pairs:
     unstaged: dict[Pair, str] = field(default_factory=dict)
     """The pairs that could not be raced in any attempt, each with the reason."""
     left_out: set[Pair] = field(default_factory=set)
-    """The pairs that exceeded the budget, or had too many other requests between them."""
+    """The pairs that exceeded the budget, had too many other requests between them, or lack a recording."""
 
     def add(self, other: "Pairs") -> None:
         for pair, races in other.raced.items():

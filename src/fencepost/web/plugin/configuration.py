@@ -45,9 +45,11 @@ def options_of(config: pytest.Config) -> Options:
         effects=parse_effects(config.getini("fencepost_effects")),
         functions=parse_functions(config.getini("fencepost_functions")),
         tries_fixes=config.getoption("fencepost_try_fixes"),
+        has_one_pass=config.getoption("fencepost_one_pass"),
         declarations=Declarations(
             logs=config.getini("fencepost_logs"),
             statistics=config.getini("fencepost_statistics"),
+            users=config.getini("fencepost_users"),
             exclusive=config.getini("fencepost_exclusive"),
             errors=config.getini("fencepost_errors"),
             notes=config.getini("fencepost_notes"),

@@ -3,14 +3,16 @@
 import contextlib
 import fcntl
 import posix  # tests may replace the functions of `os`
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from fencepost.base.text import one_line
 from fencepost.races.values import error_text
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Goal
+from fencepost.web.data.jobs import Await, Goal, ResultsOfTest
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ineffective_settings
 from fencepost.web.data.results import Results
@@ -36,7 +38,12 @@ class RecordingHooks:
         self._path = path
         self._options = options
         self._watch = watch
-        self._needs_hooks = watch is None or not watch.stays_idle
+        self._needs_hooks = watch is None or not watch.is_idle
+        self._have_tests_begun = False
+        self._may_fail: Collection[str] | None = None
+        """In a second pass, the tests that have not passed in the first one."""
+        self._has_diverged = False
+        """Whether the latest test has failed although it has passed in the first pass."""
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
@@ -44,8 +51,9 @@ class RecordingHooks:
             Keeper(options.endpoints, keeps_readers=True),
             functions=options.functions,
             follow=watch.following if watch else contextlib.nullcontext,
-            is_paused=lambda: watch is not None and watch.is_idle,
         )
+        if watch is not None and not options.has_one_pass:
+            self._recorder.only_traces = not (watch.is_idle or watch.affects_all())
         self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
@@ -58,12 +66,34 @@ class RecordingHooks:
         self._service = None
         self._resources.close()
 
+    @property
+    def is_first_pass(self) -> bool:
+        """Whether the requests are only traced, so that a second pass must record those that are affected."""
+        return self._recorder.only_traces
+
+    def record_at_once(self) -> None:
+        self._recorder.only_traces = False
+
+    def begin_second_pass(self, may_fail: Collection[str], reason_for_all: str) -> None:
+        """Record the tests in this fork, which was made before any had run."""
+        assert self._watch is not None  # only a narrowed run has two passes
+        self._watch.affect_all(reason_for_all)
+        self._may_fail = may_fail
+        self._service = Channel.connect(self._path)
+        self._wait_for_room = self._wait_in_silence
+        self._recorder.adopt_fork()
+        self.record_at_once()
+
     def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
         self._recorder.results.has_deselected_tests |= bool(items)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
+        if not self._have_tests_begun and self._watch is not None and self._watch.affects_all():
+            self.record_at_once()  # a first pass would choose all tests
+        self._have_tests_begun = True
+        self._has_diverged = False
         self._recorder.test = own_node_id(item)
         self._recorder.test_file = str(item.path)
         self._recorder.is_in_fixture = True
@@ -73,8 +103,11 @@ class RecordingHooks:
         self._recorder.is_between_tests = False
         result = yield
         self._recorder.is_between_tests = True
-        if self._service is None:
+        if self._service is None or self._has_diverged:
             self._recorder.take().close()
+            self._recorder.results = Results()
+            if self._watch is not None:
+                self._watch.end_test(item, self._recorder.test, Results())
             return result
         try:
             self._hand_over(item, self._service)
@@ -91,6 +124,13 @@ class RecordingHooks:
         finally:
             self._recorder.is_in_fixture = True
 
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        report = yield
+        if self._may_fail is not None and report.failed and one_line(report.nodeid) not in self._may_fail:
+            self._has_diverged = True
+        return report
+
     def pytest_sessionfinish(self) -> None:
         self._recorder.take().close()  # of a test that was interrupted
 
@@ -103,13 +143,18 @@ class RecordingHooks:
             candidates = [each.as_partner() if each.trace in unaffected else each for each in kept.candidates]
             with self._taking_turn() if candidates else contextlib.nullcontext():
                 submit_new(candidates, refusals, service, has_pool=self._options.max_pairs != 0)
-        for partner in (each for each in candidates if each.recording.is_partner):
-            recorder.results.edits.unaffected_writes |= partner.recording.writes
+        units = [replace(unit, is_affected=trace not in unaffected) for trace, unit in kept.traced.items()]
+        edits = recorder.results.edits
+        for unit in units:
+            if unit.can_be_replayed and not unit.is_affected:
+                edits.unaffected_writes |= unit.writes
+        if self.is_first_pass or self._may_fail is not None:
+            edits.units = units
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():
             recorder.results.attribute_to(recorder.test)
-            service.ask(recorder.results)
+            service.ask(ResultsOfTest(recorder.test, recorder.results, is_rerun=self._may_fail is not None))
             recorder.results = Results()
         if candidates or kept.readers or refusals:
             self._wait_for_room()
@@ -136,4 +181,4 @@ class RecordingHooks:
         """Stop submitting, and report why. That takes a new channel: the old one may be in the middle of a message."""
         self._service = None
         with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
-            service.ask(Results(failures=[failure]))
+            service.ask(ResultsOfTest("", Results(failures=[failure])))

@@ -11,10 +11,10 @@ from fencepost.web.plugin.changed import WATCH
 from fencepost.web.plugin.configuration import options_of, report_options_of
 from fencepost.web.plugin.recording import RecordingHooks
 from fencepost.web.plugin.reporting import ReportingHooks
+from fencepost.web.plugin.second_pass import PLUGIN_NAME, REPORTING_PLUGIN, SecondPass
 from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.service.launcher import running_service
 
-REPORTING_PLUGIN = "fencepost-reporting"
 SOCKET_KEY = "fencepost_socket"
 
 
@@ -44,7 +44,12 @@ def _register_main_process(config: pytest.Config, options: Options, resources: c
     reporting = ReportingHooks(config, path, report_options, entries)
     config.pluginmanager.register(reporting, REPORTING_PLUGIN)
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
-    return RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
+    recording = RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
+    if recording.is_first_pass:
+        reporting.second_pass = SecondPass(config, path, recording, options.max_pairs)
+        resources.callback(reporting.second_pass.close)
+        config.pluginmanager.register(reporting.second_pass, PLUGIN_NAME)
+    return recording
 
 
 class _Workers:

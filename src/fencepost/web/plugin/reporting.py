@@ -20,6 +20,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.data.units import UnitKind
 from fencepost.web.plugin.configuration import COMMAND, scope_of
 from fencepost.web.plugin.django_setup import django_setup_advice
+from fencepost.web.plugin.second_pass import SecondPass
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import accept_findings, write_results
 from fencepost.web.reporting.monitor import Monitor
@@ -41,14 +42,21 @@ class ReportingHooks:
         self._options = options
         self._entries = entries
         self.scope = scope_of(config)
+        self.second_pass: SecondPass | None = None
         self._report: Report | None = None
 
     def wait_for_room(self) -> None:
         self._monitor.wait(Goal.ROOM)
 
     def wait_for_end(self) -> None:
-        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
-            service.ask(TestsEnded())  # if it has died, the end of the session finds that out
+        second_pass, self.second_pass = self.second_pass, None
+        with contextlib.suppress(EOFError, OSError):  # if the service has died, the end of the session finds that out
+            if second_pass is not None:
+                with self._monitor.in_background():
+                    may_fail = {test for test, has_passed in self.scope.outcomes.items() if not has_passed}
+                    second_pass.run(may_fail, self._monitor.say)
+            with contextlib.closing(Channel.connect(self._path)) as service:
+                service.ask(TestsEnded())
         self._monitor.wait(Goal.END)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)

@@ -77,16 +77,20 @@ class Candidate:
 
 
 def features_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
-    """Return the coverage of a request: its lines, and its path through them.
-
-    A request stands in only for one with the same path. One that does more may hide a bug: its coupon or its lock, say,
-    may stop the race for the last seat.
-    """
-    path: Hashable = recording.endpoint, trace.path
-    if recording.intent is Intent.READ:  # what writes then is mostly a middleware, and the same at every endpoint
-        path = frozenset(trace.writes), frozenset(trace.locks)
+    """Return the coverage of a request: its lines, and its path through them."""
+    path = path_of(recording.endpoint, recording.intent, trace)
     paths = {path, (path, "is under test")} if recording.is_discovered else {path}
     return _lines_of(recording, trace) | paths
+
+
+def path_of(endpoint: str, intent: Intent, trace: RequestTrace) -> Hashable:
+    """Return the feature that a request must share with another one in order to stand in for it.
+
+    One that does more may hide a bug: its coupon or its lock, say, may stop the race for the last seat.
+    """
+    if intent is Intent.READ:  # what writes then is mostly a middleware, and the same at every endpoint
+        return frozenset(trace.writes), frozenset(trace.locks)
+    return endpoint, trace.path
 
 
 def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:

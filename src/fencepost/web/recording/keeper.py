@@ -22,9 +22,10 @@ from fencepost.web.data.obstacles import InternalFailure, NotExamined, Unrecorde
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Results
+from fencepost.web.data.traced import TracedUnit
 from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
 from fencepost.web.data.writes import Use
-from fencepost.web.recording.candidates import Candidate, Follower, features_of
+from fencepost.web.recording.candidates import Candidate, Follower, features_of, path_of
 from fencepost.web.recording.discovery import is_model_override
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.recording.unrecorded import WRITES_LATE
@@ -45,10 +46,36 @@ class EndedUnit:
     request: Unit
     trace: RequestTrace
     checkpoint: Checkpoint | None
-    """None only if the trace has an obstacle."""
+    """None if the trace has an obstacle, or if the recorder only traces."""
     test: str
     is_in_fixture: bool
     invariants: tuple[str, ...]
+
+    def traced(self) -> TracedUnit:
+        request, trace = self.request, self.trace
+        outcome = request.outcome or trace.failure
+        is_accepted = outcome is not None and outcome.ending is Ending.ACCEPTED
+        has_failed = outcome is None or (outcome.has_failed and outcome is not trace.failure)
+        can_be_replayed = not has_failed and trace.obstacle is None
+        writes = frozenset(trace.writes if trace.has_own_writes or not request.discovered else ())
+        is_refused = trace.may_be_refused and not (is_accepted and writes)
+        is_paired = not self.is_in_fixture and request.intent is not Intent.READ
+        return TracedUnit(
+            test=self.test,
+            endpoint=request.endpoint,
+            path=path_of(request.endpoint, request.intent, trace)
+            if writes
+            else (request.endpoint, is_refused and trace.uses),
+            writes=writes,
+            tables=trace.used_tables,
+            queries=len(trace.uses),
+            is_refused=is_refused,
+            is_discovered=request.discovered is not None,
+            may_be_partner=bool(writes) and can_be_replayed and is_paired,
+            may_be_reader=is_accepted and not request.discovered,
+            can_be_replayed=can_be_replayed,
+            is_recorded=trace.wants_snapshot,
+        )
 
 
 @dataclass
@@ -58,6 +85,8 @@ class Kept:
     candidates: list[Candidate] = field(default_factory=list)
     refusals: list[Candidate] = field(default_factory=list)
     readers: list[Follower] = field(default_factory=list)
+    traced: dict[RequestTrace, TracedUnit] = field(default_factory=dict)
+    """All units that have used the database and are not excluded, even if their checkpoints are closed."""
 
     def close(self) -> None:
         for candidate in self.candidates + self.refusals:
@@ -105,6 +134,8 @@ class Keeper:
 
         is_kept = False
         if self.endpoints.admits(request.endpoint):
+            if trace.uses:
+                self._kept.traced[trace] = unit.traced()
             is_kept = self._keep_as_candidate(unit, results)
             if checkpoint is not None and trace.obstacle is None:
                 for keep in (self._keep_as_follower, self._keep_as_reader, self._keep_as_refusal):
@@ -120,6 +151,8 @@ class Keeper:
         kept = self._kept
         self._kept = Kept()
         kept.candidates = [each.as_arrangement() if each.trace.is_arrangement else each for each in kept.candidates]
+        for trace in (each for each in kept.traced if each.is_arrangement):
+            kept.traced[trace] = replace(kept.traced[trace], may_be_partner=False)
         self._seen.update(feature for candidate in kept.candidates for feature in candidate.features)
         return kept
 
@@ -135,6 +168,8 @@ class Keeper:
         result.writing_requests += 1
         result.writing_tests.add(one_line(unit.test))
         result.discovered = request.discovered
+        if not trace.wants_snapshot and trace.obstacle is None:
+            return False
         try:
             candidate = self._candidate(unit)
             alike = [kept for kept in self._kept.candidates if kept.features == candidate.features]

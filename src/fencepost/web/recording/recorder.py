@@ -45,10 +45,8 @@ class Recorder:
         *,
         functions: Sequence[str] = (),
         follow: Callable[[RequestTrace], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
-        is_paused: Callable[[], bool] = lambda: False,
     ) -> None:
         """Create a recorder. Each unit runs within the context that ``follow`` returns for its trace."""
-        self._is_paused = is_paused
         self._follow = follow
         self._keeper = keeper or Keeper()
         self._functions = functions
@@ -60,6 +58,8 @@ class Recorder:
         self.is_between_tests = False
         """Whether no test is running, as when Django's runner seeds the database. Nothing is a unit then."""
         self.is_in_fixture = False
+        self.only_traces = False
+        """Whether it takes no checkpoints and no snapshots, as in the first pass of a narrowed run."""
         self.invariants: Invariants = {}
         """The invariants that apply to the test that is running."""
         self._pid = getpid()
@@ -103,9 +103,13 @@ class Recorder:
                     result.tested_writes |= trace.writes
 
     def _intercept(self, callee: Any, owners: Mapping[FunctionType, Owner], caller: FrameType) -> Any:
-        if self._active or self._is_paused() or not is_orm_imported():
+        if self._active or not is_orm_imported():
             return callee
         return self._discovery.intercept(callee, owners, caller)
+
+    def adopt_fork(self) -> None:
+        """Go on in a fork of the process that has made this recorder. It ignores what any other fork does."""
+        self._pid = getpid()
 
     def take(self) -> Kept:
         """Return the units that were kept since the last call. The caller must close them."""
@@ -116,7 +120,7 @@ class Recorder:
     def trace(self, statement: OrmStatement) -> None:
         if self._unflushed and statement.orm is OrmName.SQLALCHEMY and getpid() == self._pid:
             self._end_unflushed(statement)
-        if statement.is_set_up or self._is_paused():
+        if statement.is_set_up:
             return
         current = self._current_trace()
         with self._reporting_failure(None):
@@ -165,7 +169,7 @@ class Recorder:
         outer = self._own_trace.get()
         enclosing = self._active.get(outer) if outer else None
         is_set_up = self.is_in_fixture and request.kind is UnitKind.COMMAND  # such as the project's own `migrate`
-        is_off = self.is_between_tests or self._is_paused() or getpid() != self._pid
+        is_off = self.is_between_tests or getpid() != self._pid
         if is_off or is_set_up or (enclosing is not None and _is_part_of(request, enclosing)):
             yield
             return
@@ -207,12 +211,14 @@ class Recorder:
         checkpoint = None
         trace.discovered = request.discovered
         trace.may_be_refused = request.kind is UnitKind.REQUEST and request.intent is not Intent.READ
-        self._prepare(request, trace)
+        trace.wants_snapshot = not self.only_traces
+        if not self.only_traces:
+            self._prepare(request, trace)
         with self._lock:
             if not request.discovered:
                 self.results.requests += 1
             try:
-                checkpoint = None if trace.obstacle else Checkpoint(request, self.invariants)
+                checkpoint = None if trace.obstacle or self.only_traces else Checkpoint(request, self.invariants)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = Aborted(f"cannot be replayed: the test process cannot fork ({error_text(error)})")
             trace.earlier = self._keeper.leaders

@@ -37,6 +37,7 @@ class RequestTrace:
         """The trace of the unit within which this one runs, as an eager task does. It gets the same statements."""
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
+        self.wants_snapshot = True
         self.obstacle: NotExamined | None = None
         self.discovered: FunctionName | None = None
         self.earlier: set[RequestTrace] = set()
@@ -160,13 +161,14 @@ class RequestTrace:
             self._has_written = True
             self.orm = statement.orm
             self.snapshot = None
-            if self.obstacle is None:
+            if self.wants_snapshot and self.obstacle is None:
                 self._take_snapshot(statement)
 
     def _add_query(self, statement: OrmStatement, query: Hashable) -> None:
         if self._is_new_query is not None and self._is_new_query(query):
             self.new_queries.add(query)
-        if (self.new_queries or self.may_be_refused) and self.orm is None and self.obstacle is None:
+        has_role = self.wants_snapshot and (self.new_queries or self.may_be_refused)
+        if has_role and self.orm is None and self.obstacle is None:
             self.orm = statement.orm
             with contextlib.suppress(Exception):  # it is then no reader and no rival, which is no obstacle
                 self.snapshot = take_snapshot(statement.connection, statement.vendor)

@@ -96,8 +96,8 @@ class ReplayFixture:
     ) -> list[RequestActor]:
         """Like ``request``, but return two actors: the request of the test, and one that is made up from it.
 
-        ``kind`` says how the second one differs: ``sibling``, ``fresh-key``, ``reversed-list``, ``user`` or
-        ``user-with-fresh-key``.
+        ``kind`` says how the second one differs: ``sibling``, ``fresh-key``, ``shared-name``, ``reversed-list``,
+        ``user`` or ``user-with-fresh-key``.
         """
         __tracebackhide__ = True
         if kind not in list(RivalKind):

@@ -48,7 +48,7 @@ class Checkpoint:
         # An exception from a signal handler would let the fork return into the test.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
         try:
-            self._pid = _fork_quietly()
+            self._pid = fork_quietly()
             if self._pid == 0:
                 try:
                     _be_checkpoint(request, invariants, theirs, positions, threads)
@@ -112,7 +112,7 @@ def keep_branching(branch: Channel) -> None:
         branch.send(None)
 
 
-def _fork_quietly() -> int:
+def fork_quietly() -> int:
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about other threads
         return fork()
 
@@ -125,7 +125,7 @@ def _be_checkpoint(
     request_time = time()
     inherited = detach_descriptors({channel.fileno()}, positions)
     channel.receive()
-    if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
+    if fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
     channel.send(Clock(request_time, localtime(request_time).tm_gmtoff or 0))
     limit_resources()
@@ -143,7 +143,7 @@ def _branch(channel: Channel) -> Channel:
     """Fork for each channel that arrives, and return it in that fork. Raise ``EOFError`` when no more will come."""
     while True:
         _, (attached,) = channel.receive_with_attachments()
-        if _fork_quietly() == 0:
+        if fork_quietly() == 0:
             channel.close()
             setpgid(0, 0)
             return attached

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from fencepost.base.text import counted, listed
 from fencepost.web.data.findings import Scenario
-from fencepost.web.data.results import Competition, EndpointResult, Exploration, Results
+from fencepost.web.data.results import NO_USER, Competition, EndpointResult, Exploration, Results
 from fencepost.web.data.rules import Rule
 
 EndpointsByReason = Mapping[str, list[str]]
@@ -55,6 +55,12 @@ class Coverage:
         if partly := _count_endpoints(self.partly_examined):
             phrase += f", {partly:,} of them only partly"
         return phrase
+
+    @property
+    def knows_no_user(self) -> bool:
+        """Whether each race between two users was skipped for lack of a user."""
+        has_raced = any(each.scenario is Scenario.TWO_USERS for each in self.explorations)
+        return list(self.skipped.get(Competition.TWO_USERS, ())) == [NO_USER] and not has_raced
 
     @property
     def skipped_phrase(self) -> str:

@@ -45,6 +45,11 @@ class Monitor:
             self._last_look = time.monotonic()
             self._update(Await(Goal.END, timeout_s=0))
 
+    def say(self, text: str) -> None:
+        if self._display is not None:
+            with self.making_way():
+                self._display.write(f"fencepost: {text}")
+
     def wait(self, goal: Goal) -> None:
         try:
             while status := self._update(Await(goal, REDRAW_INTERVAL_S)):

@@ -7,8 +7,8 @@ from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
 from fencepost.findings.layout import Remark, describe_location, help_remark
 from fencepost.web.data.findings import Finding
 from fencepost.web.data.obstacles import Blocked
-from fencepost.web.data.results import Competition, Fix, Pairs
-from fencepost.web.reporting.causes import Cause, by_key, function_of, hazard_of
+from fencepost.web.data.results import Competition, Fix, Pair, Pairs
+from fencepost.web.reporting.causes import Cause, function_of, have_same_key, hazard_of, one_of_each_bug
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason
 from fencepost.web.reporting.fixes import describe_fixes, remarks_on_fix, remarks_on_retests
 from fencepost.web.reporting.pull_requests import exposure_of
@@ -38,14 +38,18 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
 
 def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
     """Name the further errors of a cause, in one remark for each advice that they need."""
-    errors = by_key(filter(report.is_error, cause.findings), report.scope.root)
     fixes = report.results.fixes
-    parts = {(key, fixes.of(each)): each for key, findings in errors.items() for each in reversed(findings)}
-    worst, *others = sorted(parts.values(), key=cause.findings.index)
+    worst, *others = bugs = one_of_each_bug(filter(report.is_error, cause.findings), fixes.of)
     names: dict[Fix | str, list[str]] = {}
     for finding in others:
-        place = "" if function_of(finding) == function_of(worst) else f" at {place_of(finding)}"
-        name = f"{finding.symptom} of {finding.subject} in a {hazard_of(finding.scenario)}{place}"
+        name = f"{finding.symptom} of {finding.subject} in a {hazard_of(finding.scenario)}"
+        if function_of(finding) != function_of(worst):
+            name += f" at {place_of(finding)}"
+        if any(have_same_key(finding, each) for each in bugs if each is not finding):
+            read = finding.stale_read
+            name += (
+                f" after the read at {describe_location(read)}" if read else f" on {listed(sorted(finding.affects))}"
+            )
         names.setdefault(fixes.of(finding) or finding.diagnostic.help, []).append(name)
     remarks: list[Remark] = []
     for advice, each in names.items():
@@ -94,8 +98,12 @@ def dismissals_of(report: Report) -> EndpointsByReason:
 def unstaged_pairs(report: Report) -> EndpointsByReason:
     found: dict[str, list[str]] = {}
     for pair, reason in sorted(report.results.pairs.unstaged.items()):
-        found.setdefault(reason, []).append(f"{pair[0]} against {pair[1] if len(pair) > 1 else 'another payload'}")
+        found.setdefault(reason, []).append(_describe_pair(pair))
     return found
+
+
+def _describe_pair(pair: Pair) -> str:
+    return f"{pair[0]} against {pair[1] if len(pair) > 1 else 'another payload'}"
 
 
 def skipped_heading(competition: Competition) -> str:
@@ -159,13 +167,24 @@ def rows_on_choices(report: Report) -> Iterator[tuple[str, str]]:
             "skipped",
             f"the invariants that the affected tests break even without a race: {listed(sorted(unchecked))}",
         )
-    if pairs := _describe_pairs(results.pairs):
-        yield "pairs", pairs
+    yield from _rows_on_second_requests(report)
     if report.options.tries_fixes and report.failing:
         yield "fixes", describe_fixes(report)
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
+
+
+def _rows_on_second_requests(report: Report) -> Iterator[tuple[str, str]]:
+    pairs = report.results.pairs
+    is_narrowed = report.results.edits.is_narrowed
+    if report.coverage.knows_no_user and not is_narrowed:
+        yield "users", "none was recognized, so no two were raced; name their table in the ini option fencepost_users"
+    if text := _describe_pairs(pairs):
+        yield "pairs", text
+    if is_narrowed and pairs.left_out:  # a full run may race these
+        names = [_describe_pair(pair) for pair in sorted(pairs.left_out)]
+        yield "left out", abridged(names, verbose=report.options.verbose)
 
 
 def _describe_pairs(pairs: Pairs) -> str:

@@ -8,6 +8,8 @@ to the ``Coordinator``. That class holds the only lock for a queue, and for thre
 - ``reviews.py`` decides which readers are asked about which notes.
 - ``fixes.py`` adds the jobs that try a fix, once all other jobs have ended.
 
+``reruns.py`` foresees which tests the first two will need, so that a narrowed run records no others.
+
 Terms
 -----
 job, stage

@@ -14,6 +14,7 @@ import contextlib
 import math
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
@@ -26,6 +27,7 @@ from fencepost.web.data.jobs import (
     IsWanted,
     Job,
     JobState,
+    ResultsOfTest,
     unique_features,
 )
 from fencepost.web.data.options import Options
@@ -56,8 +58,8 @@ class Coordinator:
         self._pairs = PairPlanner(self._backlog, options)
         self._reviews = ReviewPlanner(self._backlog)
         self._fixes = FixSearch()
-        self._recorded = Results()
-        """What the test processes have reported by themselves."""
+        self._recorded: defaultdict[str, Results] = defaultdict(Results)
+        """What the test processes have reported by themselves, by test."""
         self._pressure = Pressure.NONE
         self._demand = Demand()
         self._wait_budget = _WaitBudget(options.max_time_s)
@@ -67,9 +69,11 @@ class Coordinator:
     def is_short_of_memory(self) -> bool:
         return self._pressure is not Pressure.NONE
 
-    def add_results(self, results: Results) -> None:
+    def add_results(self, message: ResultsOfTest) -> None:
         with self._changed:
-            self._recorded.add(results)
+            if message.is_rerun:
+                self._recorded[message.test] = Results()
+            self._recorded[message.test].add(message.results)
 
     def is_wanted(self, question: IsWanted) -> bool:
         with self._changed:
@@ -165,7 +169,8 @@ class Coordinator:
         """Return the results of the whole run, as if it ended now."""
         with self._changed:
             results = Results()
-            results.add(self._recorded)
+            for of_test in self._recorded.values():
+                results.add(of_test)
             for part in (self._backlog, self._pairs, self._reviews, self._fixes):
                 part.report_to(results)
             results.is_out_of_time = bool(results.unfinished) and self._wait_budget.has_run_out

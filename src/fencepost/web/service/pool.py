@@ -15,8 +15,8 @@ Invariants
 ----------
 - The choice depends only on the order in which the requests are added.
 - Two endpoints are paired at most once.
-- Partners are chosen like any other request, so ``--fencepost-changed`` races no pair that a full run leaves out.
-- Each pair with a conflict is chosen, or is counted in ``left_out``, unless both of its requests are partners.
+- Two partners have no conflict, so ``--fencepost-changed`` spends the whole budget on the affected requests.
+- Each pair with a conflict is chosen, or is counted in ``left_out``.
 """
 
 from collections import Counter
@@ -142,7 +142,7 @@ class Pool:
         """
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
-            if not (entry.is_partner and earlier.is_partner) and _conflicts(entry, earlier):
+            if _conflicts(entry, earlier):
                 self._seen.add(pair_of(entry.endpoint, earlier.endpoint))
         for other, earlier in self._members.items():
             if found := _conflicts(entry, earlier):
@@ -230,6 +230,8 @@ def _conflicts(one: _Entry, other: _Entry) -> list[Conflict]:
 
     The order in which they lock the rows of one table counts only within a test, since other tests have other rows.
     """
+    if one.is_partner and other.is_partner:
+        return []
     if other.endpoint in one.footprint.enqueued or one.endpoint in other.footprint.enqueued:
         return []  # a task cannot start before it is enqueued
     if one.endpoint == other.endpoint and one.footprint.writes_like(other.footprint):

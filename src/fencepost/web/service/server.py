@@ -34,12 +34,12 @@ from fencepost.web.data.jobs import (
     JobState,
     OfferReader,
     OfferRefusal,
+    ResultsOfTest,
     Review,
     TestsEnded,
 )
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.data.options import Options
-from fencepost.web.data.results import Results
 from fencepost.web.replay.limits import NICENESS
 from fencepost.web.service.backlog import OpenJob
 from fencepost.web.service.coordinator import Coordinator
@@ -101,7 +101,7 @@ class Service:
             case OfferRefusal():
                 self._meter.add(message.recording)
                 self._coordinator.add_refusal(message.recording, checkpoints[0])
-            case Results():
+            case ResultsOfTest():
                 self._coordinator.add_results(message)
             case TestsEnded():
                 self._coordinator.note_end_of_tests()

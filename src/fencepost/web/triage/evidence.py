@@ -212,10 +212,11 @@ def _second_success_matters(race: RequestRun, baseline: SerialBaseline, scenario
         return True
 
     # Ann and Bob both delete a post, and each leaves an entry with their name. Their rows differ, but neither gains.
-    # A double submit needs no such exception, since its two requests write the same rows.
+    # A double submit needs no such exception, since its two requests write the same rows. And if only one request
+    # deletes, the other one loses what it was promised, such as a sheet that it has signed.
     is_mere_deletion = (
         scenario is not Scenario.DOUBLE_SUBMIT
-        and any(map(deletes_without_update, baseline.alone))
+        and all(map(deletes_without_update, baseline.alone))
         and not baseline.logs_in_too_often(race)  # a login may delete its one-time code
     )
     may_gain = bool(race.changes) and not is_mere_deletion

@@ -9,6 +9,8 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from django.db import connections
+from django.test import TestCase, TransactionTestCase
 from django.test.utils import iter_test_cases
 
 from fencepost.base.host import changed_environment
@@ -19,8 +21,8 @@ from fencepost.web.plugin.configuration import COMMAND
 from fencepost.web.plugin.django_runner.command import DEFAULT_PATTERN, ManageCommand
 from fencepost.web.plugin.django_runner.items import Nodes, SuiteTest, label_of
 from fencepost.web.plugin.django_runner.regression import RegressionSuite
-from fencepost.web.plugin.registration import REPORTING_PLUGIN
 from fencepost.web.plugin.reporting import ReportingHooks
+from fencepost.web.plugin.second_pass import PLUGIN_NAME, REPORTING_PLUGIN, SecondPass, silence_reports
 
 _ENVIRONMENT = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": None, "PYTEST_PLUGINS": None}
 _UNUSED_PLUGINS = "cacheprovider faulthandler logging threadexception unittest unraisableexception warnings"
@@ -51,6 +53,7 @@ class HostSession:
         """The ids of the tests of each module that was loaded as a whole."""
         self._reached: set[str] = set()
         self._current: SuiteTest | None = None
+        self._has_begun = False
         self._is_filtered = False
         self._is_stopped = False
         self._error: BaseException | None = None
@@ -141,12 +144,36 @@ class HostSession:
         def run(suite: unittest.TestSuite, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:  # noqa: FBT001, FBT002 - unittest's signature
             if self._is_nested or debug:
                 return plain_run(suite, result, debug)
+            self._prepare_second_pass(suite)
             run_suite(suite, result, lambda case: self._run_test(SuiteTest(case, suite, result)))
             self._is_stopped |= result.shouldStop
             return result
 
         with patched(unittest.TestLoader, "loadTestsFromModule", load), patched(unittest.TestSuite, "run", run):
             yield
+
+    def _prepare_second_pass(self, suite: unittest.TestSuite) -> None:
+        """Fork before the first test. The databases exist by then, and a later pass uses them as it finds them."""
+        second_pass = self._session.config.pluginmanager.get_plugin(PLUGIN_NAME)
+        if self._has_begun or not isinstance(second_pass, SecondPass):
+            return
+        self._has_begun = True
+        cases = list(iter_test_cases([suite]))
+        may_flush = any(isinstance(each, TransactionTestCase) and not isinstance(each, TestCase) for each in cases)
+        if may_flush and not all(each.vendor == "sqlite" and each.is_in_memory_db() for each in connections.all()):
+            second_pass.recording.record_at_once()  # a flush removes the rows of the migrations for good
+            return
+        connections.close_all()  # a fork must not share them; one to a database in memory stays open
+        second_pass.prepare(lambda includes: self._run_again(cases, includes))
+
+    def _run_again(self, cases: list[unittest.TestCase], includes: Callable[[str], bool]) -> None:
+        """Run some of the tests in a fork, with a result that nobody sees."""
+        self._pid = os.getpid()
+        silence_reports(self._session.config)
+        suite = unittest.TestSuite()
+        result = unittest.TestResult()
+        suite.addTests([case for case in cases if includes(self._nodes.item(SuiteTest(case, suite, result)).nodeid)])
+        suite.run(result)
 
     @property
     def _is_nested(self) -> bool:

@@ -5,7 +5,7 @@ import copy
 import sys
 import warnings
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from difflib import SequenceMatcher
 from enum import Enum, auto
@@ -17,7 +17,9 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 Conditions = tuple[ast.expr, ...]
 
 _ROUTE_FUNCTIONS = ("path", "re_path", "url")
-_MODEL_NAMES = frozenset({"Column", "ForeignKey", "Model", "Relationship", "SQLModel", "mapped_column"})
+_MODEL_NAMES = frozenset(
+    {"Column", "DeclarativeBase", "ForeignKey", "Mapped", "Model", "Relationship", "SQLModel", "mapped_column"}
+)
 """The names that suggest that a class is a model. A model without any is a plain class, which only narrows less."""
 
 
@@ -107,9 +109,23 @@ def parse(source: bytes) -> ast.Module:
     return module
 
 
-def definitions_in(file: str, module: ast.Module, modules: Modules) -> list[Definition]:
-    """Divide a module, which is one of the ``modules`` of a project."""
-    return list(_Divider(file, module, modules).block(module.body, conditions=()))
+def definitions_in(file: str, module: ast.Module, modules: Modules, models: Collection[str] = ()) -> list[Definition]:
+    """Divide a module, which is one of the ``modules`` of a project with these ``models``."""
+    return list(_Divider(file, module, modules, models).block(module.body, conditions=()))
+
+
+def models_in(modules: Iterable[ast.Module]) -> set[str]:
+    """Return the names of the project's models, which may be the bases of further ones.
+
+    A name counts only if all of its classes are models: one module may have a ``Base`` for tables, and one for views.
+    """
+    classes = defaultdict(list)
+    for node in (each for module in modules for each in module.body if isinstance(each, ast.ClassDef)):
+        classes[node.name].append(node)
+    models: set[str] = set()
+    while new := {name for name in classes.keys() - models if all(_is_model(each, models) for each in classes[name])}:
+        models |= new
+    return models
 
 
 def differing(ours: Sequence[Definition], theirs: Sequence[Definition]) -> list[Definition]:
@@ -178,8 +194,9 @@ def _functions_in(node: ast.AST, prefix: str) -> Iterator[tuple[str, Function]]:
 class _Divider:
     """Divides the statements of one module."""
 
-    def __init__(self, file: str, module: ast.Module, modules: Modules) -> None:
+    def __init__(self, file: str, module: ast.Module, modules: Modules, models: Collection[str]) -> None:
         self._file = file
+        self._models = models
         self._modules = modules
         self._used_names = {node.id for node in ast.walk(module) if isinstance(node, ast.Name)}
 
@@ -206,7 +223,7 @@ class _Divider:
                     yield from self._other(node, conditions)
 
     def _class(self, node: ast.ClassDef, conditions: Conditions) -> Iterator[Definition]:
-        is_model = _is_model(node)
+        is_model = _is_model(node, self._models)
         rest = copy.copy(node)
         rest.body = []
         for member in node.body:
@@ -272,9 +289,20 @@ class _RouteExtractor(ast.NodeTransformer):
         return node
 
 
-def _is_model(node: ast.ClassDef) -> bool:
+def _is_model(node: ast.ClassDef, models: Collection[str]) -> bool:
+    if any(last_name(base) in models for base in node.bases):
+        return True
     attributes = [member for member in node.body if isinstance(member, ast.Assign | ast.AnnAssign)]
-    return any(last_name(each) in _MODEL_NAMES for part in (*node.bases, *attributes) for each in ast.walk(part))
+    return any(_suggests_model(each) for part in (*node.bases, *attributes) for each in ast.walk(part))
+
+
+def _suggests_model(node: ast.AST) -> bool:
+    match node:
+        case ast.Attribute(value=ast.Name(id="models"), attr=name) if name.endswith(
+            "Field"
+        ):  # unlike `forms.CharField`
+            return True
+    return last_name(node) in _MODEL_NAMES
 
 
 def _assigned_names(node: ast.stmt) -> list[str]:

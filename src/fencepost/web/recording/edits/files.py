@@ -60,9 +60,14 @@ def first_difference(old: bytes, new: bytes) -> int:
     return next((number for number, (before, after) in enumerate(lines, start=1) if before != after), 1)
 
 
-def is_mentioned(name: str, source: bytes) -> bool:
-    """Return whether a string in a module ends with the name or the suffix of a file."""
-    return any(os.fsencode(name + quote) in source for quote in "'\"")
+def is_mentioned(file: str, source: bytes) -> bool:
+    """Return whether a string in a module ends with the name, the suffix or the directory of a file.
+
+    ``shop/sql/debit.sql`` may be found by ``glob("*.sql")``, or by ``listdir("sql")``.
+    """
+    path = PurePosixPath(file)
+    names = filter(None, (path.suffix or path.name, path.parent.name, path.parent.name and f"{path.parent.name}/*"))
+    return any(os.fsencode(name + quote) in source for name in names for quote in "'\"")
 
 
 def is_path_of(name: str, file: str) -> bool:

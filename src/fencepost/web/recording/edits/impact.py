@@ -25,7 +25,6 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from pathlib import PurePosixPath
 
 from fencepost.web.recording.edits import conventions, files
 from fencepost.web.recording.edits.definitions import (
@@ -34,6 +33,7 @@ from fencepost.web.recording.edits.definitions import (
     definitions_in,
     differing,
     last_name,
+    models_in,
     parse,
 )
 from fencepost.web.recording.edits.git import WorkingTree
@@ -75,8 +75,6 @@ class Impact:
     templates: dict[str, str] = field(default_factory=dict)
     files: set[str] = field(default_factory=set)
     """The other changed files, which matter only if the tests open them."""
-    is_idle: bool = False
-    """Whether nothing is affected, unless the tests open a file whose name and suffix no source mentions."""
     tables: dict[str, str] = field(default_factory=dict)
     """The words of the changed migrations, which may be tables that have no model."""
     tests: dict[str, str] = field(default_factory=dict)
@@ -136,26 +134,31 @@ class _Analysis:
                 seen.add(step.state)
                 is_test_code = self._is_test_code(step.definition.file)
                 queue += self._follow_test_code(step) if is_test_code else self._follow(step)
-        names = {PurePosixPath(file).suffix or PurePosixPath(file).name for file in self._impact.files}
-        if self._impact == Impact(files=self._impact.files):
-            sources = (self._tree.read(file) for file in self._tree.files if names and file.endswith(".py"))
-            self._impact.is_idle = not any(files.is_mentioned(name, source) for source in sources for name in names)
         return self._impact
 
     @cached_property
     def _references(self) -> References:
-        found = {}
-        for file in self._tree.files:
-            if files.is_template(file):
-                found[file] = [template(file, self._tree.read(file).decode(errors="replace"))]
-            elif file.endswith(".py"):
-                with contextlib.suppress(SyntaxError):
-                    found[file] = self._definitions(file, self._tree.read(file))
-        in_requests = {file: each for file, each in found.items() if not conventions.is_migration(each)}
+        templates = filter(files.is_template, self._tree.files)
+        found = {file: [template(file, self._tree.read(file).decode(errors="replace"))] for file in templates}
+        found |= {file: self._definitions(file, module) for file, module in self._parsed.items()}
+        in_requests = {file: each for file, each in sorted(found.items()) if not conventions.is_migration(each)}
         return References(in_requests, self._modules)
 
-    def _definitions(self, file: str, source: bytes) -> list[Definition]:
-        return definitions_in(file, parse(source), self._modules)
+    @cached_property
+    def _parsed(self) -> dict[str, ast.Module]:
+        modules = {}
+        for file in self._tree.files:
+            if file.endswith(".py"):
+                with contextlib.suppress(SyntaxError):
+                    modules[file] = parse(self._tree.read(file))
+        return modules
+
+    @cached_property
+    def _models(self) -> set[str]:
+        return models_in(self._parsed.values())
+
+    def _definitions(self, file: str, module: ast.Module) -> list[Definition]:
+        return definitions_in(file, module, self._modules, self._models)
 
     def _edits_in(self, file: str) -> list[_Step]:
         if files.is_template(file):
@@ -168,7 +171,7 @@ class _Analysis:
                 return []
         elif file.endswith(".py"):
             with contextlib.suppress(SyntaxError):
-                return self._edits_in_module(file, self._definitions(file, old), self._definitions(file, new))
+                return self._edits_in_module(file, *(self._definitions(file, parse(each)) for each in (old, new)))
         elif not (self._tree.root / file).is_dir():  # a submodule is a dependency
             self._impact.files.add(file)
             return []

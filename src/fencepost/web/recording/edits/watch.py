@@ -9,8 +9,9 @@ import inspect
 import os
 import sys
 import traceback
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Hashable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
+from itertools import takewhile
 from pathlib import Path, PurePath
 from types import ModuleType
 from typing import Any
@@ -19,7 +20,7 @@ import pytest
 
 from fencepost.base.patching.builtins import audit_hook
 from fencepost.findings.paths import relative_path
-from fencepost.web.data.project import is_library_file
+from fencepost.web.data.project import is_library_file, is_project_frame, is_test_file
 from fencepost.web.data.results import Results
 from fencepost.web.recording.edits.files import is_mentioned, is_path_of
 from fencepost.web.recording.edits.impact import Impact
@@ -35,8 +36,8 @@ class Watch:
     """A finder for ``sys.meta_path``, and a pytest plugin. Install it as early as possible."""
 
     def __init__(self, root: Path, impact: Impact) -> None:
-        self.stays_idle = impact.is_idle and not impact.files
-        """Whether nothing that the tests do can end ``is_idle``."""
+        self.is_idle = impact == Impact()
+        """Whether no request can be affected, whatever the tests do."""
         self._root = root
         self._impact = impact
         self._reason_for_all = impact.reason_for_all
@@ -45,6 +46,8 @@ class Watch:
         self._files = self._marked_files | impact.reasons_on_import.keys()
         self._stems = {module_of(file).name for file in self._files}
         self._models: dict[type, str] = {}
+        self._arrangements: set[Hashable] = set()
+        """The endpoint and the path of each unaffected call that has only prepared the rows of its test."""
         self._checked_modules: set[str] = set()
         self._have_tests_begun = False
         self._running: list[RequestTrace] = []
@@ -53,10 +56,13 @@ class Watch:
         self._left_behind: dict[Mark, None] = {}
         """The marks that the current test has passed outside of its requests."""
 
-    @property
-    def is_idle(self) -> bool:
-        """Whether no request can be affected so far, so that none needs a checkpoint."""
-        return self._impact.is_idle and not self._reason_for_all
+    def affects_all(self) -> bool:
+        """Return whether it is known by now that any request is affected."""
+        self._check_imports()
+        return bool(self._reason_for_all)
+
+    def affect_all(self, reason: str) -> None:
+        self._reason_for_all = self._reason_for_all or reason
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -146,10 +152,13 @@ class Watch:
             found += [tables[table] for table in sorted(trace.used_tables & tables.keys())]
             if trace.discovered and not trace.is_arrangement:
                 found.append(self._impact.callees.get(trace.discovered.name.replace("<locals>.", ""), ""))
-            if edit := next(filter(None, found), edit_of_test):
+            # A new test mostly prepares its rows as an earlier one has. A full run would not examine that again.
+            arrangement = (trace.ended_as, trace.path) if trace.is_arrangement else None
+            if edit := next(filter(None, found), "" if arrangement in self._arrangements else edit_of_test):
                 edits.links.setdefault((test, str(trace.ended_as)), edit)
             else:
                 unaffected.add(trace)
+                self._arrangements.update(filter(None, [arrangement]))
         if self._reason_for_all:
             edits.reasons_for_all.add(self._reason_for_all)
             return set()
@@ -182,8 +191,8 @@ class Watch:
             origin = str(inspect.getattr_static(module, "__file__", ""))
             if origin.startswith(str(self._root)) and not is_library_file(origin) and os.path.isfile(origin):
                 for file in sorted(self._impact.files):
-                    if is_mentioned(Path(file).name, Path(origin).read_bytes()):
-                        self._affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
+                    if is_mentioned(file, Path(origin).read_bytes()):
+                        self.affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
 
     def _note_opened_file(self, _event: str, arguments: tuple[Any, ...]) -> None:
         """A file that a test opens affects that test. One that the application opens may be cached for any request."""
@@ -192,13 +201,9 @@ class Watch:
         for file in (each for each in self._impact.files if each.rpartition("/")[2] == name):
             if Path(path).resolve().parent.name != (self._root / file).resolve().parent.name:  # it may be installed
                 continue
-            if self._running or self.is_idle or not self._have_tests_begun or _is_importing():
-                hint = " (only a full run records a request that was under way)" if self.is_idle else ""
-                self._affect_all(f"{file} has changed, and the tests have opened it{hint}")
+            if self._running or not self._have_tests_begun or _is_importing() or _is_called_by_application():
+                self.affect_all(f"{file} has changed, and the tests have opened it")
             self._left_behind[Mark(file, file, is_for_requests=False)] = None
-
-    def _affect_all(self, reason: str) -> None:
-        self._reason_for_all = self._reason_for_all or reason
 
     def _note_template(self, name: str) -> None:
         for file, edit in self._impact.templates.items():
@@ -234,7 +239,7 @@ class Watch:
                 reason = self._impact.reasons_on_import.get(file, "")
                 if not reason and not inspect.getattr_static(module, MARKS, None):
                     reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
-                self._affect_all(reason)
+                self.affect_all(reason)
 
     def _files_of(self, module: str, origin: Path) -> list[str]:
         """Return the affected files of which a module may be the original or an installed copy."""
@@ -271,6 +276,14 @@ def _line_of_module() -> str:
     """Return the innermost line on the stack that is outside of any function."""
     lines = [(frame.f_code, line) for frame, line in traceback.walk_stack(None) if frame.f_code.co_name == "<module>"]
     return next((f"{relative_path(code.co_filename)}:{line}" for code, line in lines), "pytest")
+
+
+def _is_called_by_application() -> bool:
+    """Return whether the project's innermost line within the current test is not one of the tests."""
+    frames = (frame for frame, _ in traceback.walk_stack(None))
+    in_test = takewhile(lambda frame: not str(frame.f_globals.get("__name__")).startswith("_pytest."), frames)
+    caller = next(filter(is_project_frame, in_test), None)
+    return caller is not None and not is_test_file(caller.f_code.co_filename)
 
 
 def _is_importing() -> bool:

@@ -53,7 +53,7 @@ def align(host: RequestRun, guest: RequestRun, *, keeps_user_apart: bool, create
     """
     ours, theirs = RowGraph.before(host), RowGraph.before(guest)
     our_usage, their_usage = Usage.of(host, ours), Usage.of(guest, theirs)
-    user = requesting_user(theirs, their_usage)
+    user = requesting_user(theirs, their_usage, guest.testbed.declarations.users)
     matching = _Matching(ours, theirs, user if keeps_user_apart else None)
     our_rows, their_rows = _used_rows(ours, our_usage), _used_rows(theirs, their_usage)
     for row in [row for table in sorted(created) for row in their_rows[table]]:

@@ -2,7 +2,7 @@
 
 A double submit sends the very same request twice, so it misses each race that takes two requests which differ. A
 ``Rival`` says how the second one differs: it comes from another user (``twins``), is for another row (``siblings``), or
-has a fresh key or a reversed list (``payloads``). With any of them, ``scarcity`` and ``history`` may leave enough for
+has fresh keys or a reversed list (``payloads``). With any of them, ``scarcity`` and ``history`` may leave enough for
 only one request. ``worklist`` decides which of these contentions are raced.
 
 Invariants

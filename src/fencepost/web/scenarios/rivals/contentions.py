@@ -6,9 +6,10 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple
 
+from fencepost.races.observations import TableRow
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.obstacles import NotExamined
-from fencepost.web.data.results import Competition
+from fencepost.web.data.results import NO_USER, Competition
 from fencepost.web.data.units import Words
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import without_times
@@ -17,7 +18,7 @@ from fencepost.web.execution.preparation import testbed_with
 from fencepost.web.execution.testbed import RequestRun, Testbed
 from fencepost.web.scenarios.pairs.survey import footprint_of
 from fencepost.web.scenarios.rivals.history import Growth, History
-from fencepost.web.scenarios.rivals.payloads import with_fresh_key, with_reversed_list
+from fencepost.web.scenarios.rivals.payloads import with_fresh_key, with_reversed_list, with_shared_name
 from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage
 from fencepost.web.scenarios.rivals.scarcity import Scarcity, guess_scarcities
@@ -27,7 +28,6 @@ from fencepost.web.scenarios.rivals.users import evidently_owns, is_loaded_first
 from fencepost.web.scenarios.rivals.usual_values import UsualValues
 from fencepost.web.triage.baseline import refuses_second
 
-NO_USER = "no user or cart was recognized in the queries"
 PRESUMED_PRIVATE = "the rows that it writes refer to the test's user, so they were taken to be private, perhaps wrongly"
 NOTHING_SHARED = "neither user would read a row that the other one writes"
 
@@ -36,6 +36,7 @@ _WHO = {
     RivalKind.USER: "two users",
     RivalKind.SIBLING: "two rows",
     RivalKind.FRESH_KEY: "two keys",
+    RivalKind.SHARED_NAME: "two keys and one new name",
     RivalKind.USER_WITH_FRESH_KEY: "two users and two keys",
     RivalKind.REVERSED_LIST: "two orders of a list",
 }
@@ -94,8 +95,7 @@ class Contention:
         """Whether the rival is for a sibling of the user's own row, and so is another user with the same session."""
         if self.rival is None or self.kind is not RivalKind.SIBLING:
             return False
-        rows = RowGraph.before(self.once)
-        return requesting_user(rows, Usage.of(self.once, rows)) in self.rival.originals
+        return _user_of(self.once) in self.rival.originals
 
     @property
     def name(self) -> str:
@@ -149,6 +149,11 @@ class PreparedContention(NamedTuple):
         lacks_changes = bool(without_times(expected - serial.changes))
         return has_other_result or has_further_changes or lacks_changes
 
+    @property
+    def accepts_second(self) -> bool:
+        """Whether B still does some of its work after A."""
+        return not refuses_second(self.serial, self.alone[1], _changed_tables(self.alone[1]))
+
 
 @dataclass(frozen=True)
 class Plenty:
@@ -181,29 +186,31 @@ class Plenty:
         rows = plain.rows
         return Growth.of(rows, Usage.of(plain.once, rows), Usage.of(self.serial, rows), plain.rival)
 
-    def with_fresh_key(self, typed: Words) -> Contention | None:
-        """Return the contention in which B has a key of its own, if that of A stops B, and they share more than it."""
+    def with_fresh_keys(self, typed: Words, *, includes_blind_writes: bool = False) -> list[Contention]:
+        """Return the contentions in which B has keys of its own, if those of A stop B, and they share more than those.
+
+        The last one has only fresh keys. In the others, B keeps the name of a new row.
+        """
         plain = self.contention
         rows = RowGraph.before(plain.once)
-        usage = Usage.of(plain.once, rows)
+        usage = _usage_of(plain.once, includes_blind_writes=includes_blind_writes)
         is_stopped = any(self.refuses_second({row.table}) for row in usage.inserted)
         if plain.kind not in (None, RivalKind.USER) or not is_stopped:
-            return None
-        rival = with_fresh_key(plain.rival, plain.rows, usage, self.serial, typed)
-        return _contention_with(rival, plain.once, usage, rival.contended_tables(rows, usage)) if rival else None
+            return []
+        fresh = with_fresh_key(plain.rival, plain.rows, usage, self.serial, typed)
+        if fresh is None:
+            return []
+        rivals = [fresh] if plain.rival else [*with_shared_name(fresh, usage), fresh]
+        found = (_contention_with(each, plain.once, usage, each.contended_tables(rows, usage)) for each in rivals)
+        return list(filter(None, found))
 
 
 def plan_contentions(once: RequestRun, typed: Words, *, includes_blind_writes: bool = False) -> list[Contention]:
-    """Return the contentions without scarcity: of two users, of a double submit, of two rows, and of a reversed list.
-
-    A write without an earlier read is atomic, so it is contended only with ``includes_blind_writes``.
-    """
+    """Return the contentions without scarcity: two users, a double submit, two rows, and a reversed list."""
     rows = RowGraph.before(once)
-    usage = Usage.of(once, rows)
-    if includes_blind_writes:
-        usage = replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
+    usage = _usage_of(once, includes_blind_writes=includes_blind_writes)
     plan: list[Contention | None] = []
-    for twin, is_guess in _twins(rows, usage):
+    for twin, is_guess in _twins(rows, usage, _user_of(once)):
         if contention := _contention_with(twin, once, usage, twin.contended_tables(rows, usage)):
             plan.append(replace(contention, is_guess=is_guess))
             break
@@ -219,6 +226,14 @@ def plan_contentions(once: RequestRun, typed: Words, *, includes_blind_writes: b
     return list(filter(None, plan))
 
 
+def _usage_of(once: RequestRun, *, includes_blind_writes: bool) -> Usage:
+    """A write without an earlier read is atomic, so it is contended only with ``includes_blind_writes``."""
+    usage = Usage.of(once, RowGraph.before(once))
+    if includes_blind_writes:
+        return replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
+    return usage
+
+
 def _contention_with(rival: Rival, once: RequestRun, usage: Usage, contended: set[str]) -> Contention | None:
     guesses = guess_scarcities(rival.applied_to(RowGraph.before(once)), usage, private=rival.originals)
     contended = contended | {each.measure.table for each in guesses if each.was_unlimited}
@@ -232,7 +247,7 @@ def why_no_second_user(once: RequestRun) -> str:
     """Explain a plan that has no contention of two users."""
     rows = RowGraph.before(once)
     usage = Usage.of(once, rows)
-    user = requesting_user(rows, usage)
+    user = _user_of(once)
     if user is None:
         return NO_USER
     if make_twin(rows, usage, user, evidently_owns(rows, usage)).contended_tables(rows, usage):
@@ -240,9 +255,13 @@ def why_no_second_user(once: RequestRun) -> str:
     return NOTHING_SHARED
 
 
-def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:
+def _user_of(once: RequestRun) -> TableRow | None:
+    rows = RowGraph.before(once)
+    return requesting_user(rows, Usage.of(once, rows), once.testbed.declarations.users)
+
+
+def _twins(rows: RowGraph, usage: Usage, user: TableRow | None) -> Iterator[tuple[Twin, bool]]:
     """Yield a twin, and then perhaps one that shares more with the test's user. The flag says that it is a guess."""
-    user = requesting_user(rows, usage)
     if user is None:
         return
     yield make_twin(rows, usage, user, presumably_owns(usage)), False

@@ -1,4 +1,4 @@
-"""Makes up a rival that sends another payload: a fresh key, or a list in the opposite order."""
+"""Makes up a rival that sends another payload: fresh keys, or a list in the opposite order."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
@@ -6,11 +6,15 @@ from dataclasses import replace
 from fencepost.base.text import listed
 from fencepost.races.observations import TableRow
 from fencepost.storage.sql.catalog import Comparison
+from fencepost.web.data.translation import Translation
 from fencepost.web.data.units import Words, words_in
 from fencepost.web.execution.testbed import RequestRun, queried_by
 from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.scenarios.rivals.rows import RowGraph, Usage, is_generated_id
 from fencepost.web.scenarios.rivals.twins import unused_value
+
+MAX_SHARED_NAMES = 3
+"""How many tables get a rival that shares their new rows. Each costs a race."""
 
 _KEY_TYPES = (Comparison.TEXT, Comparison.UUID, Comparison.INTEGER)
 
@@ -30,12 +34,27 @@ def with_fresh_key(twin: Rival | None, rows: RowGraph, usage: Usage, serial: Req
                 fresh_keys.setdefault(f"{row.table}.{column}", {})[old] = new
     if not fresh_keys:
         return None
-    difference = f"with a new value for {listed(sorted(fresh_keys))}"
     if twin is None:
-        description = f"B is the test's request, {difference}"
-        return Rival(kind=RivalKind.FRESH_KEY, description=description, fresh_keys=fresh_keys)
-    description = f"{twin.description}, {difference}"
+        return _sending(RivalKind.FRESH_KEY, fresh_keys)
+    description = f"{twin.description}, with a new value for {listed(sorted(fresh_keys))}"
     return replace(twin, kind=RivalKind.USER_WITH_FRESH_KEY, description=description, fresh_keys=fresh_keys)
+
+
+def with_shared_name(fresh: Rival, usage: Usage) -> Iterator[Rival]:
+    """Yield a rival with fresh keys again for each table in which it looks for its keys, but with those unchanged.
+
+    Two articles have different titles, and the same new tag. If both keys are fresh, the requests never meet.
+    """
+    tables = {column: column.rpartition(".")[0] for column in fresh.fresh_keys}
+    for table in sorted(usage.checked_tables.intersection(tables.values()))[:MAX_SHARED_NAMES]:
+        shared = {old for column, values in fresh.fresh_keys.items() if tables[column] == table for old in values}
+        if others := {column: values for column, values in fresh.fresh_keys.items() if shared.isdisjoint(values)}:
+            yield _sending(RivalKind.SHARED_NAME, others)
+
+
+def _sending(kind: RivalKind, fresh_keys: Translation) -> Rival:
+    description = f"B is the test's request, with a new value for {listed(sorted(fresh_keys))}"
+    return Rival(kind=kind, description=description, fresh_keys=fresh_keys)
 
 
 def _keys_of(rows: RowGraph, row: TableRow, serial: RequestRun) -> Iterator[Collection[str]]:

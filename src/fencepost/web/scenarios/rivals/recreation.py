@@ -19,7 +19,7 @@ from fencepost.web.scenarios.rivals.history import History
 from fencepost.web.scenarios.rivals.limits import at_limit
 from fencepost.web.scenarios.rivals.rival import RivalKind
 
-_WITH_SAME_KEY = {RivalKind.FRESH_KEY: None, RivalKind.USER_WITH_FRESH_KEY: RivalKind.USER}
+_WITH_SAME_KEY = {RivalKind.FRESH_KEY: None, RivalKind.SHARED_NAME: None, RivalKind.USER_WITH_FRESH_KEY: RivalKind.USER}
 """The kind of rival from which each one with a fresh key is derived."""
 
 
@@ -37,19 +37,24 @@ def contention_again(
             except UnfitContention as unfit:
                 reason = str(unfit)
                 continue
-            if kind is not RivalKind.SIBLING or prepared.interferes:  # else the finding had another sibling
-                yield prepared
-                return
+            if kind is RivalKind.SIBLING and not prepared.interferes:  # the finding had another sibling
+                continue
+            if kind is RivalKind.SHARED_NAME and not prepared.accepts_second:  # or another name
+                continue
+            yield prepared
+            return
     raise UnfitContention(f"cannot be made to compete, because {reason}")
 
 
 def _plain_contentions(copy: Copy, part: ActorPart, once: RequestRun, kind: RivalKind | None) -> list[Contention]:
     typed = part.replayer.recording.typed_words
-    if kind in _WITH_SAME_KEY:
-        same_key = _plenties(copy, part, _plain_contentions(copy, part, once, _WITH_SAME_KEY[kind]))
-        return list(filter(None, (each.with_fresh_key(typed) for each in same_key)))
     # A fix may have replaced the read with a conditional write, for which the examiner would plan no contention.
-    plan = plan_contentions(once, typed) + plan_contentions(once, typed, includes_blind_writes=True)
+    if kind in _WITH_SAME_KEY:
+        plan = []
+        for plenty in _plenties(copy, part, _plain_contentions(copy, part, once, _WITH_SAME_KEY[kind])):
+            plan += plenty.with_fresh_keys(typed) + plenty.with_fresh_keys(typed, includes_blind_writes=True)
+    else:
+        plan = plan_contentions(once, typed) + plan_contentions(once, typed, includes_blind_writes=True)
     return [contention for contention in plan if contention.kind is kind]
 
 

@@ -17,6 +17,7 @@ class RivalKind(StrEnum):
     USER = "user"
     SIBLING = "sibling"
     FRESH_KEY = "fresh-key"
+    SHARED_NAME = "shared-name"
     USER_WITH_FRESH_KEY = "user-with-fresh-key"
     REVERSED_LIST = "reversed-list"
 

@@ -1,7 +1,7 @@
 """Finds the user who makes a request, and the rows that belong to that user."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
@@ -24,11 +24,14 @@ Follows = Callable[[str, ForeignKey], bool]
 """Whether the rows that refer to the user through this foreign key of that table belong to the user."""
 
 
-def requesting_user(rows: RowGraph, usage: Usage) -> TableRow | None:
-    """Return the row of the user. Of several, prefer the one that is looked up first, and else one that is stored."""
+def requesting_user(rows: RowGraph, usage: Usage, declared: Collection[str] = ()) -> TableRow | None:
+    """Return the row of the user. Of several, prefer the one that is looked up first, and else one that is stored.
+
+    ``declared`` are the tables of ``fencepost_users``.
+    """
     stored = {parent for row in usage.written for _, parent in rows.parents(row)}
     regions = dict.fromkeys(usage.regions)
-    for tables in _user_tables(rows):
+    for tables in [set(declared), *_user_tables(rows)]:
         if named := dict.fromkeys(user for region in regions for user in _named_users(rows, region, tables)):
             return min(named, key=lambda user: (not is_loaded_first(rows, usage, user), user not in stored))
     return None

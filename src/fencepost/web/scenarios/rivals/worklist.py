@@ -79,8 +79,8 @@ class Worklist:
         for plain in self._plan:
             yield from self._with_guesses(plain)
         for plenty in list(self._plenty.values()):
-            if fresh := plenty.with_fresh_key(self._typed):
-                yield from self._with_guesses(fresh)
+            for fresh in plenty.with_fresh_keys(self._typed):
+                yield from [fresh] if fresh.kind is RivalKind.SHARED_NAME else self._with_guesses(fresh)
         # Two users show better who gets hurt, and their finding makes the same limit needless for the others.
         for plenty in sorted(self._plenty.values(), key=lambda each: each.contention.twin is None):
             yield from self._at_limits(copy, plenty)
@@ -136,6 +136,8 @@ class Worklist:
             return False
         if contention.scarcity is not None or contention.kind is RivalKind.REVERSED_LIST:
             return True
+        if contention.kind is RivalKind.SHARED_NAME:  # if that name stops B, the double submit has shown its race
+            return prepared.accepts_second
         plenty = Plenty(contention, prepared.serial, prepared.alone)
         self._plenty.setdefault(contention.kind, plenty)
         if contention.scenario is Scenario.RIVAL:
