@@ -24,7 +24,7 @@ CAUSES = {
     "register": ("check-then-act", "catch the IntegrityError"),
 }
 """The kind of each function's bug, and a part of the advice."""
-MEANS = ("with_for_update()", "catch the IntegrityError")
+MEANS = ("with_for_update", "catch the IntegrityError")
 """What tells the steps apart."""
 
 
