@@ -52,6 +52,7 @@ class EndedUnit:
     invariants: tuple[str, ...]
 
     def traced(self) -> TracedUnit:
+        """Return what the statements of this unit show."""
         request, trace = self.request, self.trace
         outcome = request.outcome or trace.failure
         is_accepted = outcome is not None and outcome.ending is Ending.ACCEPTED
@@ -60,12 +61,14 @@ class EndedUnit:
         writes = frozenset(trace.writes if trace.has_own_writes or not request.discovered else ())
         is_refused = trace.may_be_refused and not (is_accepted and writes)
         is_paired = not self.is_in_fixture and request.intent is not Intent.READ
+        if writes:
+            path = path_of(request.endpoint, request.intent, trace)
+        else:  # refusals with different queries have stopped at different checks
+            path = request.endpoint, trace.uses if is_refused else None
         return TracedUnit(
             test=self.test,
             endpoint=request.endpoint,
-            path=path_of(request.endpoint, request.intent, trace)
-            if writes
-            else (request.endpoint, is_refused and trace.uses),
+            path=path,
             writes=writes,
             tables=trace.used_tables,
             queries=len(trace.uses),

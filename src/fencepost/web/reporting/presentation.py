@@ -36,20 +36,25 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
     return remarks if report.results.fixes.of(finding) else [*remarks, help_remark(finding.diagnostic)]
 
 
+def _distinction_of(finding: Finding) -> str:
+    """Return the words that tell a bug from another one in the same function and table."""
+    if finding.stale_read:
+        return f"after the read at {describe_location(finding.stale_read)}"
+    return f"on {listed(sorted(finding.affects))}"
+
+
 def remarks_on_other_parts(report: Report, cause: Cause) -> list[Remark]:
     """Name the further errors of a cause, in one remark for each advice that they need."""
     fixes = report.results.fixes
-    worst, *others = bugs = one_of_each_bug(filter(report.is_error, cause.findings), fixes.of)
+    bugs = one_of_each_bug(filter(report.is_error, cause.findings), fixes.of)
+    worst, *others = bugs
     names: dict[Fix | str, list[str]] = {}
     for finding in others:
         name = f"{finding.symptom} of {finding.subject} in a {hazard_of(finding.scenario)}"
         if function_of(finding) != function_of(worst):
             name += f" at {place_of(finding)}"
         if any(have_same_key(finding, each) for each in bugs if each is not finding):
-            read = finding.stale_read
-            name += (
-                f" after the read at {describe_location(read)}" if read else f" on {listed(sorted(finding.affects))}"
-            )
+            name += f" {_distinction_of(finding)}"
         names.setdefault(fixes.of(finding) or finding.diagnostic.help, []).append(name)
     remarks: list[Remark] = []
     for advice, each in names.items():

@@ -90,8 +90,10 @@ class LockTrials:
             is_as_before = list(map(_conduct, edited.baseline.serial)) == list(map(_conduct, before.serial))
             if is_as_before and testbed.excused.keys() <= usual.excused.keys():
                 objection = edited.first_suspect(lambda harm: self._is_objection(harm, race.harm))
-                passed = TriedLock(remedy, footprint_of(alone[actor]))
-                result = _successors(remedy, objection, scenario) if objection else passed
+                if objection:
+                    result = _successors(remedy, objection, scenario)
+                else:
+                    result = TriedLock(remedy, footprint_of(alone[actor]))
         return result
 
     def _is_objection(self, harm: Harm, original: Harm) -> bool:
@@ -123,11 +125,8 @@ def _conduct(run: RequestRun) -> tuple[object, ...]:
 
 def _successors(remedy: Remedy, objection: HarmfulRace, scenario: Scenario) -> list[Remedy]:
     """Return a milder form after a deadlock. Add a lock for a stale read that is still without one, as in a partner."""
-    if (
-        objection.harm.is_exception
-        and (failure := failure_of(objection.run))
-        and failure.cause is FailureCause.DEADLOCK
-    ):
+    failure = failure_of(objection.run) if objection.harm.is_exception else None
+    if failure and failure.cause is FailureCause.DEADLOCK:
         return [with_milder_locks(remedy)]
     window = find_window(objection, scenario, objection.baseline.parts)
     if window is None or window.held_locks:

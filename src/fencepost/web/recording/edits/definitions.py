@@ -297,12 +297,9 @@ def _is_model(node: ast.ClassDef, models: Collection[str]) -> bool:
 
 
 def _suggests_model(node: ast.AST) -> bool:
-    match node:
-        case ast.Attribute(value=ast.Name(id="models"), attr=name) if name.endswith(
-            "Field"
-        ):  # unlike `forms.CharField`
-            return True
-    return last_name(node) in _MODEL_NAMES
+    """``models.CharField`` suggests a model, unlike ``forms.CharField``."""
+    is_field = isinstance(node, ast.Attribute) and last_name(node.value) == "models" and node.attr.endswith("Field")
+    return is_field or last_name(node) in _MODEL_NAMES
 
 
 def _assigned_names(node: ast.stmt) -> list[str]:
