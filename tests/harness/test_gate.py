@@ -134,7 +134,7 @@ def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
     edit("worker.py", *EARLY_AUDIT)
     earlier_verdict = Path("fencepost-results/verdict.json")
     earlier_verdict.parent.mkdir()
-    earlier_verdict.write_text('{"verdict": "valid"}')
+    earlier_verdict.write_text('{"verdict": "valid", "seed": 1}')
     red = gate("-x", "--worker", "worker.py")
     assert not earlier_verdict.exists()
     assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
