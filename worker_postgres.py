@@ -5,14 +5,27 @@ It has the same functions, exceptions, tickets and hooks. To switch, write ``imp
 
 - Claims run concurrently, and skip jobs that another call has locked. While the first job is being claimed, another
   claim may therefore take the second job, or find none. A job may also be marked as dead one claim later.
-- The other calls wait while their job is locked, for at most ``lock_timeout`` if that is set.
+- The other calls wait while their job is locked. There is no time limit unless you set one, as with
+  ``ALTER ROLE me SET lock_timeout = '5s'``.
 - Database errors are psycopg exceptions. If the connection is lost, the caller cannot tell whether the call took
-  effect. Each call is atomic, and can be retried on a new connection.
+  effect. Each call is atomic, and can be retried on a new connection. An ``enqueue`` that had taken effect then returns
+  False, and a job that was claimed becomes available again when its lease expires.
 - The isolation level must be READ COMMITTED, which is the default. At a higher level, concurrent claims raise errors.
+- Callers supply the current time, so the clocks of their machines must differ by less than one lease.
+- If a server is lost permanently, so is everything that its standby has not confirmed. With
+  ``synchronous_standby_names``, only calls that never returned can be lost.
+- An ``enqueue`` of an existing job emits an empty logical decoding message with the prefix ``lease_queue.enqueue``, so
+  that it, too, waits for the standby. Consumers that request such messages, such as Debezium, receive it.
 
-To move a queue file into a database, run ``python worker_postgres.py queue.db postgresql://...``.
+Each call is its own transaction and keeps no session state, so the queue works behind PgBouncer; see ``open_queue``.
 
-Each call is its own transaction and keeps no session state, so the queue works behind PgBouncer.
+To move a queue file into a database, run this, and again if it is interrupted::
+
+    pip install 'psycopg[binary]'
+    python worker_postgres.py queue.db postgresql://me@host/jobs
+
+Jobs can then no longer be added, claimed or finished in the file, so none is delivered twice. Leases and tokens are
+preserved: a worker can finish a job in PostgreSQL that it has claimed in SQLite.
 """
 
 from __future__ import annotations

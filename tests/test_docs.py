@@ -14,12 +14,19 @@ import pytest
 import _fencepost_pytest
 import fencepost
 from fencepost.model.queue_guarantees import GUARANTEES
+from model.operations import COMMITTED, QUEUE, RECEIVER, ROLLED_BACK
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
 FIRST_PAGES = ["docs/check-files.md", "docs/race.md", "docs/web.md"]
 """A new user starts with these, so they are checked even without the slow tests."""
-PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"]
+PAGES_WITHOUT_COMMANDS = [
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "benchmarks/README.md",
+    "docs/contracts/README.md",
+    "docs/findings/README.md",
+]
 
 CODE_BLOCK = re.compile(
     r"(?P<introduction>[^\n]*)\n\n(?P<fence>```+)(?P<language>\w+)\n(?P<text>.*?)^(?P=fence)$", re.MULTILINE | re.DOTALL
@@ -178,6 +185,14 @@ def test_the_api_page_has_every_fixture():
 def test_the_manual_states_each_guarantee_of_a_queue():
     rows = re.findall(r"^\| `([\w-]+)` \| (.*?) \|", (ROOT / "docs" / "guarantees.md").read_text(), re.MULTILINE)
     assert rows[: len(GUARANTEES)] == [(each.name, f"{each.sentence.capitalize()}.") for each in GUARANTEES]
+
+
+def test_the_manual_lists_each_fault_hook():
+    section = (ROOT / "docs" / "harness.md").read_text().partition("## Fault hooks")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| `(\w+)` \| (.*) \|$", section, re.MULTILINE)
+    shown = {name: dict.fromkeys(re.findall(r"`(.*?)`", hooks), ROLLED_BACK) for name, hooks in rows}
+    declared = {each.name: each.hooks for each in (*QUEUE, *RECEIVER) if each.hooks}
+    assert {name: hooks | {"after-commit": COMMITTED} for name, hooks in shown.items()} == declared
 
 
 def update_page(path):

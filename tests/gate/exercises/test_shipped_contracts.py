@@ -1,9 +1,10 @@
-"""Each contract ends in a table that maps each requirement of its exercise to the clauses and techniques for it.
+"""A table in ``coverage_*.md`` maps each requirement of an exercise to the clauses and techniques for it.
 
 In that table, the names of ``should`` clauses are in italics, and the names of techniques are in backticks.
 """
 
 import re
+from pathlib import Path
 
 import pytest
 
@@ -16,7 +17,6 @@ from tests.cli.helpers import ROOT
 
 CONTRACTS = ROOT / "docs" / "contracts"
 MODELS = {"client": RECEIVER, "worker": QUEUE}
-TABLE_HEADING = "\n## Coverage of the exercise\n"
 TABLE_ROW = re.compile(r"^\| (.+) \| (.*)\|$", re.MULTILINE)
 
 
@@ -39,7 +39,7 @@ def techniques(exercise):
 @pytest.fixture(scope="module")
 def table(exercise):
     """The rows below the header: a requirement, and the names of what checks it."""
-    _, _, text = (CONTRACTS / f"{exercise}.md").read_text().partition(TABLE_HEADING)
+    text = Path(__file__).with_name(f"coverage_{exercise}.md").read_text()
     _header, _rule, *rows = TABLE_ROW.findall(text)
     return rows
 

@@ -1,4 +1,4 @@
-"""The classic mistakes of a lease queue. Each is one change to a correct twin, and a row in ``docs/workers.md``."""
+"""The classic mistakes of a lease queue. Each is one change to a correct twin."""
 
 from typing import NamedTuple
 
@@ -7,7 +7,7 @@ import pytest
 from fencepost.findings.kinds import Kind
 from fencepost.gate.runner import Check, Status
 from tests.gate.queues.queues import ASYNC_ORDERS, POSTGRES_WORKER, REDIS_WORKER, SQLITE_WORKER, SWEPT_JOB
-from tests.gate.techniques.support import ROOT, assert_passed, check_source, replace_once
+from tests.gate.techniques.support import assert_passed, check_source, replace_once
 
 STALE_FAILURE = Check("held_up", "a failed job")
 STALE_SUCCESS = Check("held_up", "the start of job a #1")
@@ -88,13 +88,6 @@ def test_the_mistake_is_found(tmp_path, mistake):
 @each_mistake
 def test_its_twin_passes(tmp_path, mistake):
     assert_passed(check_source(tmp_path, mistake.twin, mistake.check))
-
-
-@pytest.mark.parametrize("name", MISTAKES)
-def test_the_manual_names_the_technique(name):
-    lines = (ROOT / "docs" / "workers.md").read_text().splitlines()
-    (row,) = [line for line in lines if line.startswith(f"| {name}")]
-    assert f"`{MISTAKES[name].check.technique}`" in row
 
 
 @pytest.mark.slow

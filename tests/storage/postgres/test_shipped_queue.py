@@ -164,7 +164,7 @@ def test_a_broken_connection_raises_the_same_error_each_time(server, url):
 
 
 def test_claim_skips_a_locked_job_and_finish_waits_for_it(url):
-    """``docs/postgres-queue.md`` names this as a difference from SQLite."""
+    """The docstring of ``worker_postgres.py`` names this as a difference from SQLite."""
     with (
         contextlib.closing(worker_postgres.open_queue(url)) as queue,
         contextlib.closing(psycopg.connect(url, autocommit=True)) as other,
