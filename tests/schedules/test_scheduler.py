@@ -282,8 +282,28 @@ def test_an_actor_that_stalls_gives_no_verdict(monkeypatch):
     release = threading.Event()
     with closing(ThreadHost(release.wait)) as host:
         monkeypatch.setattr(host, "abandon", release.set)
-        with pytest.raises(Inconclusive, match="actor A has neither made a request nor finished"):
+        with pytest.raises(Inconclusive, match="actor A has neither made a request nor finished") as raised:
             Scheduler().run([host], serial([0]))
+    assert "asyncio.gather" not in str(raised.value)
+
+
+def test_a_stall_beside_a_paused_actor_names_its_usual_cause(memory, monkeypatch):
+    monkeypatch.setattr(participant, "STALL_TIMEOUT_S", 1)
+    release = threading.Event()
+
+    def read_twice():
+        memory.get("x")
+        memory.get("x")
+
+    def stall():
+        memory.get("x")
+        while not release.is_set():  # a wait in a lock would be recognized
+            pass
+
+    with closing(ThreadHost(read_twice)) as paused, closing(ThreadHost(stall)) as stalling:
+        monkeypatch.setattr(stalling, "abandon", release.set)
+        with pytest.raises(Inconclusive, match=r"actor B has neither .* asyncio\.gather"):
+            Scheduler().run([paused, stalling], lambda steps, _enabled: len(steps))
 
 
 def test_an_actor_that_takes_too_many_steps_gives_no_verdict(memory, monkeypatch):

@@ -19,6 +19,8 @@ FIRST_LOOK_S = 0.002
 LONGEST_LOOK_INTERVAL_S = 0.05
 SHORT_SLEEP_S = 0.05
 """A wait with a timeout may be just a pause, so it first gets this long to end by itself."""
+LATE_REQUEST_HELP = "if an actor makes requests at once, as with asyncio.gather, make them one after the other"
+"""A request counts for the actor that is running. So a late one of a paused actor's tasks can wait for a wrong turn."""
 
 
 @dataclass(eq=False)
@@ -58,7 +60,8 @@ class Participant:
             if self.sleep is not None and (self.sleep is not Sleep.WITH_TIMEOUT or has_slept_long):
                 return None
         hint = "" if IS_LINUX else " (on macOS, some waits for a lock are not recognized)"
-        raise self.stalled(f"has neither made a request nor finished{hint}")
+        advice = LATE_REQUEST_HELP if may_wait_for_others else None
+        raise self.stalled(f"has neither made a request nor finished{hint}", advice)
 
     def update(self, stop: Stop | None) -> None:
         """Take note of where the actor has stopped."""
@@ -104,9 +107,13 @@ class Participant:
         if self.wait is Wait.FOR_LOCK and conflict(self.awaited, writes):
             self.wait = None
 
-    def stalled(self, complaint: str) -> Stalled:
-        last_request = f"; its last request was {self.request.text!r}" if self.request else ""
-        return Stalled(f"actor {ACTOR_NAMES[self.number]} {complaint} for {STALL_TIMEOUT_S:g} s{last_request}")
+    def stalled(self, complaint: str, advice: str | None = None) -> Stalled:
+        parts = [f"actor {ACTOR_NAMES[self.number]} {complaint} for {STALL_TIMEOUT_S:g} s"]
+        if self.request:
+            parts.append(f"its last request was {self.request.text!r}")
+        if advice:
+            parts.append(advice)
+        return Stalled("; ".join(parts))
 
     def _look_intervals(self) -> Iterator[float]:
         deadline = real_monotonic() + STALL_TIMEOUT_S
