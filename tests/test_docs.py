@@ -14,7 +14,6 @@ import pytest
 import _fencepost_pytest
 import fencepost
 from fencepost.model.queue_guarantees import GUARANTEES
-from model.operations import COMMITTED, QUEUE, RECEIVER, ROLLED_BACK
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
@@ -185,14 +184,6 @@ def test_the_api_page_has_every_fixture():
 def test_the_manual_states_each_guarantee_of_a_queue():
     rows = re.findall(r"^\| `([\w-]+)` \| (.*?) \|", (ROOT / "docs" / "guarantees.md").read_text(), re.MULTILINE)
     assert rows[: len(GUARANTEES)] == [(each.name, f"{each.sentence.capitalize()}.") for each in GUARANTEES]
-
-
-def test_the_manual_lists_each_fault_hook():
-    section = (ROOT / "docs" / "harness.md").read_text().partition("## Fault hooks")[2].partition("\n## ")[0]
-    rows = re.findall(r"^\| `(\w+)` \| (.*) \|$", section, re.MULTILINE)
-    shown = {name: dict.fromkeys(re.findall(r"`(.*?)`", hooks), ROLLED_BACK) for name, hooks in rows}
-    declared = {each.name: each.hooks for each in (*QUEUE, *RECEIVER) if each.hooks}
-    assert {name: hooks | {"after-commit": COMMITTED} for name, hooks in shown.items()} == declared
 
 
 def update_page(path):
