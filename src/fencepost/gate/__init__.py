@@ -23,9 +23,10 @@ One check, such as ``fencepost gate check_inbox.py::kill[take]``, involves four 
      their effects.
 4. The *victim*, for ``kill``, is a fork of the check that pauses at the failpoint and gets SIGKILL.
 
-The check shrinks a violation. ``diagnosis`` explains it, ``reproducer`` writes a program that shows it, and
-``runner/confirmation.py`` runs that program in a new interpreter. The ``Result`` travels back to the command as JSON,
-where ``report`` merges the findings that share a cause. A check passes only if its technique returns.
+The check shrinks a violation, whose evidence is in ``violations``. ``diagnosis`` explains the bug, ``reproducer``
+writes a program that shows it, and ``runner/confirmation.py`` runs that program in a new interpreter. The ``Result``
+travels back to the command as JSON, where ``report`` merges the findings that share a cause. A check passes only if its
+technique returns.
 
 ``building_blocks`` has the code that techniques share, and ``lock_techniques`` their versions for handles that hold a
 lock. ``exercises`` and ``workers`` are the two other kinds of target. A whole worker has no model:

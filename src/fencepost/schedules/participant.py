@@ -19,8 +19,11 @@ FIRST_LOOK_S = 0.002
 LONGEST_LOOK_INTERVAL_S = 0.05
 SHORT_SLEEP_S = 0.05
 """A wait with a timeout may be just a pause, so it first gets this long to end by itself."""
-LATE_REQUEST_HELP = "if an actor makes requests at once, as with asyncio.gather, make them one after the other"
-"""A request counts for the actor that is running. So a late one of a paused actor's tasks can wait for a wrong turn."""
+LATE_REQUEST_HELP = "if an actor makes concurrent requests, as with asyncio.gather, make them one after the other"
+"""A request counts for the actor that is running, even if a task of a paused actor has sent it.
+
+The paused actor may later wait for that response, while the scheduler holds it back as a step of the other actor.
+"""
 
 
 @dataclass(eq=False)
