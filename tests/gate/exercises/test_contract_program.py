@@ -80,3 +80,10 @@ def test_the_reproducer_has_only_the_helpers_that_it_needs(contract):
     assert "import math" in reproducer
     assert "def half" in reproducer
     assert "never_used" not in reproducer
+
+
+def test_the_reproducer_goes_on_after_a_statement_that_is_meant_to_raise(contract):
+    program = 'shop.price("milk")  # raises KeyError\nshop.stock[2]  # raises KeyError'
+    _import_shop, *lines = violation_of(program, contract).layout.lines
+    with pytest.raises(IndexError):
+        exec("\n".join(lines), {"shop": SHOP})  # noqa: S102 - our own program

@@ -27,7 +27,7 @@ def remedy(evidence: TrialEvidence, conclusion: Conclusion, target: Target) -> s
     layer = _layer_of(conclusion.steps)
     return (
         _for_sharing(evidence, conclusion)
-        or _for_crash(evidence, conclusion, layer)
+        or _for_crash(evidence, conclusion, layer, target)
         or remedy_for(conclusion.kind, layer, anomaly=conclusion.anomaly)
     )
 
@@ -67,7 +67,7 @@ def _for_sharing(evidence: TrialEvidence, conclusion: Conclusion) -> str | None:
     return None
 
 
-def _for_crash(evidence: TrialEvidence, conclusion: Conclusion, layer: DataLayer | None) -> str | None:
+def _for_crash(evidence: TrialEvidence, conclusion: Conclusion, layer: DataLayer | None, target: Target) -> str | None:
     """Return the help for a bug that no exception handler can fix, because the process is gone."""
     blames_pragma = layer is DataLayer.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
     loses_only_names = evidence.power_loss is not None and evidence.power_loss.loses_only_names
@@ -75,6 +75,8 @@ def _for_crash(evidence: TrialEvidence, conclusion: Conclusion, layer: DataLayer
         case Kind.LOCK_NOT_RELEASED, Trigger.KILL:
             return "use a lock that is released when its process dies, such as flock(), or one that expires"
         case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS if layer is DataLayer.SQLITE:
+            if target.clauses_on("power_cut"):  # the contract may prescribe the PRAGMAs
+                return "keep synchronous = FULL, and fsync the database's directory after each COMMIT"
             return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
         case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS:
             return "fsync the file, and after a rename also its directory, before returning"

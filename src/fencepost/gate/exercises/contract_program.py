@@ -21,6 +21,7 @@ from fencepost.model.base import Raised
 from fencepost.model.comparison import same_result
 
 RAISES = "raises "
+SUPPRESS = "contextlib.suppress(BaseException)"  # an expectation has only a name, which need not be in scope
 LAST_VALUE = "_"
 """The variable of the program in which a computed value is kept, so that its expression is not evaluated twice."""
 
@@ -46,13 +47,25 @@ class ContractProgram:
             if isinstance(statement, ast.For) and self._has_expectations(statement):
                 self._unroll(statement)
                 continue
-            self._executed.append(statement)
             if problem := self._execute(statement):
+                self._executed.append(statement)
                 raise Violation(problem, layout=_listing(self._reproducer(), problem))
+            self._executed.append(self._as_it_passes(statement))
+
+    def _as_it_passes(self, statement: ast.stmt) -> ast.stmt:
+        """Let the reproducer go on after a statement that is meant to raise. That statement may have an effect."""
+        if not self._comment_on(statement).startswith(RAISES):
+            return statement
+        suppress = ast.withitem(ast.parse(SUPPRESS, mode="eval").body)
+        return ast.fix_missing_locations(ast.With([suppress], [statement]))
+
+    def _comment_on(self, statement: ast.stmt) -> str:
+        return self._expectations.get(statement.end_lineno or statement.lineno, "")
 
     def _reproducer(self) -> tuple[str, ...]:
         source = "\n".join(map(ast.unparse, self._executed))
-        return (*self._imports, *needed(self._contract.helpers, [source]), *source.splitlines())
+        helpers = [*ast.parse("import contextlib").body, *self._contract.helpers]
+        return (*self._imports, *needed(helpers, [source]), *source.splitlines())
 
     def _has_expectations(self, loop: ast.For) -> bool:
         lines = range(loop.lineno, (loop.end_lineno or loop.lineno) + 1)
@@ -92,7 +105,7 @@ class ContractProgram:
             return UnexpectedError(_one_line(statement), type(error).__name__, str(error))
 
     def _execute_with_expectation(self, statement: ast.Expr | ast.Assign) -> StatementProblem | None:
-        comment = self._expectations.get(statement.end_lineno or statement.lineno, "")
+        comment = self._comment_on(statement)
         expected_error = comment.removeprefix(RAISES) if comment.startswith(RAISES) else None
         # Reformat the value, so that it is quoted like the ``repr`` that it is shown next to.
         expected_value = ast.unparse(ast.parse(comment, mode="eval")) if comment and not expected_error else None
