@@ -9,7 +9,7 @@ from pathlib import Path
 from random import Random
 
 from chaos.process import Failure
-from chaos.runner import DEFAULT_RESULTS, DEFAULT_ROUNDS, Experiment, experiments_on, why_untestable
+from chaos.runner import DEFAULT_RESULTS, DEFAULT_ROUNDS, Experiment, experiments_on, report, why_untestable
 from chaos.targets import selected_targets
 
 NAME_WIDTH = 38
@@ -102,7 +102,7 @@ def run_and_print(experiment: Experiment, results: Path) -> bool:
         summary = experiment.run()
     except Failure as failure:
         kept = experiment.keep_database(failure, results)
-        details = [*failure.history, f"=> {failure}", kept, f"reproduce: {experiment.command}"]
+        details = [report(str(failure), failure.history), "", kept, f"reproduce: {experiment.command}"]
         print(f"  FAIL  {experiment.name}")
         print(textwrap.indent("\n".join(details), prefix=" " * 10), flush=True)
         return False

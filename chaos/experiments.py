@@ -19,8 +19,9 @@ from chaos.servers import HOST, Publisher, Receiver, post, running
 from chaos.targets import Fault, Target, Worker
 from chaos.trial import Trial, new_trial
 from model.arguments import History
-from model.calls import Call, Transition
+from model.calls import Call, literal
 from model.operations import Operation
+from model.transitions import Transition
 
 MAX_WALK_LENGTH = 20
 MAX_WALKS = 2000  # for each shipped operation, more than one walk in ten ends in a suitable call
@@ -60,7 +61,7 @@ def _recover(trial: Trial, fatal_call: Call) -> None:
     with trial.start_process() as survivor:
         trial.check_rows()
         trial.check_call(survivor, fatal_call)  # a caller that got no result retries
-        trial.check_call(survivor, trial.target.next_write(trial.state))
+        trial.check_call(survivor, trial.target.next_write(trial.model.rows))
 
 
 def _random_calls_ending_in(wanted: Operation, target: Target, random: Random) -> list[Call]:
@@ -97,10 +98,10 @@ def kill_while_creating(target: Target) -> str:
             if not _crash_while_opening(trial, statements=kills + 1):
                 break
             kills += 1
-            tables = _tables(trial.database) & set(trial.state._fields)
+            tables = _tables(trial.database) & set(trial.model.rows._fields)
             if isinstance(target, Worker) and len(tables) == 1:  # the client's exercise does not require this
                 raise Failure(f"only the table {tables.pop()} exists, expected both or neither")
-            _recover(trial, target.next_write(trial.state))
+            _recover(trial, target.next_write(trial.model.rows))
     if kills == 0:
         raise Failure("opening a new file executed no SQL statement on a connection from sqlite3.connect")
     return f"recovered in {kills} of {kills} kills"
@@ -146,9 +147,9 @@ def _tables(database: Path) -> set[str]:
 def leave_hot_journal(target: Target) -> str:
     """Kill a process when half of its transaction is in the database file. The next one must roll that back."""
     with new_trial(target) as trial, trial.start_process() as victim, trial.start_process() as survivor:
-        trial.check_call(victim, target.next_write(trial.state))
+        trial.check_call(victim, target.next_write(trial.model.rows))
         trial.log("a process deletes all rows, to be killed before its COMMIT")
-        victim.begin(partial(_overflow_the_cache, trial.database, trial.state._fields))
+        victim.begin(partial(_overflow_the_cache, trial.database, trial.model.rows._fields))
         victim.run_to_hook("before-commit")
         trial.kill(victim)
 
@@ -156,7 +157,7 @@ def leave_hot_journal(target: Target) -> str:
             trial.log(f"run_file as bob at {START_MS} ms")
             result = survivor.call(partial(_run_file, trial.database, None, "bob", START_MS))
             trial.check_result(Call("run_once", "bob", START_MS, ACCEPTED, START_MS, JITTER, LEASE_MS), result)
-        _recover(trial, target.next_write(trial.state))
+        _recover(trial, target.next_write(trial.model.rows))
     return "rolled back"
 
 
@@ -216,7 +217,7 @@ def _interleave_claims(trial: Trial, steps: int) -> None:
 
     # In the model the first claim gets the job, so if Alice got nothing, her claim comes second.
     claims = [(ALICE_CLAIMS, alice_result), (BOB_CLAIMS, bob_result)]
-    if alice_result == Returned.of(None):
+    if alice_result == Returned("None"):
         claims.reverse()
     for call, result in claims:
         trial.check_result(call, result)
@@ -245,7 +246,7 @@ def die_after_sending(target: Target) -> str:
         alice.begin(partial(deliver, "alice", START_MS))
         alice.run_to_hook("after-send")
         trial.kill(alice)
-        trial.apply_to_model(ALICE_CLAIMS)
+        trial.model.run(ALICE_CLAIMS)
         trial.check_rows()
 
         lease_end_ms = START_MS + LEASE_MS
@@ -257,9 +258,9 @@ def die_after_sending(target: Target) -> str:
 
         if receiver.requests != 2:
             raise Failure(f"expected 2 requests, but the receiver saw {receiver.requests}")
-        expected_inbox = {JOB_ID: JOB_QTY}
-        if receiver.inbox != expected_inbox:
-            raise Failure(f"the receiver recorded {receiver.inbox}, expected {expected_inbox}")
+        expected_effects = [{"id": JOB_ID, "qty": JOB_QTY}]
+        if receiver.effects != expected_effects:
+            raise Failure(f"the receiver applied {literal(receiver.effects)}, expected {literal(expected_effects)}")
     return "job sent twice, applied once"
 
 
@@ -293,7 +294,7 @@ def die_before_ack(target: Target) -> str:
         first.begin(session)
         for line in publisher.lines:
             first.run_to_hook("after-commit")
-            trial.apply_to_model(Call("consume_line", line))
+            trial.model.run(Call("consume_line", line))
         trial.kill(first)
         _check_session(publisher, b"RESUME -1\nACK 0\n")
         trial.check_rows()
@@ -303,7 +304,7 @@ def die_before_ack(target: Target) -> str:
         result = second.call(session)
         if isinstance(result, Raised):
             raise Failure(f"run_client {result}")
-        _check_session(publisher, trial.apply_to_model(Call("receive", b"".join(publisher.lines))))
+        _check_session(publisher, trial.model.run(Call("receive", b"".join(publisher.lines))))
         trial.check_rows()
     return "event sent twice, applied once"
 

@@ -3,7 +3,7 @@
 import re
 import shlex
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -82,6 +82,13 @@ def why_untestable(target: Target) -> str | None:
             return None
     except Failure as failure:
         return f"cannot test {short_path(target.file)}: {failure}"
+
+
+def report(problem: str, calls: Sequence[str]) -> str:
+    """Lay out a failure of any part of the harness: the first line of the problem, the calls, and its other lines."""
+    headline, *details = problem.split("\n")
+    paragraphs = [[headline], [f"    {call}" for call in calls], [f"  {line.strip()}" for line in details]]
+    return "\n\n".join("\n".join(lines) for lines in paragraphs if lines)
 
 
 def python_command(module: str, *arguments: str) -> str:

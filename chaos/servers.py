@@ -19,14 +19,14 @@ _Server = TypeVar("_Server", bound=socketserver.TCPServer)
 
 
 class Receiver(socketserver.TCPServer):
-    """An HTTP server on a free loopback port. It applies each job id once, however often that id arrives."""
+    """An HTTP server on a free loopback port. As in the exercise, it drops a job whose id and quantity it knows."""
 
     def __init__(self) -> None:
         super().__init__((HOST, 0), _JobHandler)
         self.port: int = self.server_address[1]
         self.requests = 0
-        self.inbox: dict[str, int] = {}
-        """The effects: the quantity that was recorded for each job id."""
+        self.effects: list[dict[str, object]] = []
+        """The jobs that it has applied. A worker that sends a job differently the second time causes two."""
 
 
 class _JobHandler(BaseHTTPRequestHandler):
@@ -35,7 +35,9 @@ class _JobHandler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.requests += 1
-        self.server.inbox.setdefault(event.get("id"), event.get("qty"))
+        job = {"id": event.get("id"), "qty": event.get("qty")}
+        if job not in self.server.effects:
+            self.server.effects.append(job)
         self.send_response_only(HTTPStatus.NO_CONTENT)  # send_response would also log to stderr
         self.end_headers()
 

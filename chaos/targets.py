@@ -74,9 +74,13 @@ class Target(ABC):
 
     @staticmethod
     def perform(module: ModuleType, con: sqlite3.Connection, call: RealCall, fault: Fault | None) -> object:
-        """Run the call on the module under test. The arguments are positional here, which checks their order."""
-        hook = {"fault": fault} if OPERATIONS[call.function].hooks else {}
-        return getattr(module, call.function)(con, *call.arguments, *call.keywords.values(), **hook)
+        """Run the call on the module under test. The required arguments are positional, which checks their order."""
+        operation = OPERATIONS[call.function]
+        required = [value for name, value in call.keywords.items() if name not in operation.optional]
+        named = {name: value for name, value in call.keywords.items() if name in operation.optional}
+        if operation.hooks:
+            named["fault"] = fault
+        return getattr(module, call.function)(con, *call.arguments, *required, **named)
 
     @staticmethod
     @abstractmethod

@@ -1,28 +1,28 @@
 """One run of an experiment: a database, the state that the model predicts for it, and the comparison of the two."""
 
+import ast
 import sqlite3
 import tempfile
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
-from enum import Enum
-from itertools import zip_longest
 from pathlib import Path
 
-from chaos.process import Failure, Process, Raised, Result, Returned, start_process, uninterrupted
+from chaos.process import Failure, Process, Raised, Result, start_process, uninterrupted
 from chaos.targets import Target
-from model.calls import Call, predict
+from model.calls import Call
+from model.comparison import Mismatch, Model, assert_same
 from model.tables import State
 
 DATABASE_NAME = "chaos.db"
 
 
 class Trial:
-    """A new database and its model. The ``check_`` methods raise ``Failure`` where the two disagree."""
+    """A new database and its model. The ``check_`` methods raise an error where the two disagree."""
 
     def __init__(self, target: Target, database: Path) -> None:
         self.target = target
         self.database = database
-        self.state: State = target.model.State()
+        self.model = Model(target.model.State())
         self.history: list[str] = []
         self.files_after_kill: dict[str, bytes] = {}
 
@@ -37,10 +37,10 @@ class Trial:
 
     def kill_during(self, process: Process, call: Call, hook: str) -> None:
         """Kill a process at a hook of a call, and advance the model by as much of the call as must survive."""
-        self.log(str(call.with_kill(hook)))
+        self.log(f"{call}  # SIGKILL at {hook}")
         process.kill_during(call.real(), hook)
         self.files_after_kill = self.read_files()
-        self.apply_to_model(call.with_kill(hook))
+        self.model.run(call.with_kill(hook))
 
     def read_files(self) -> dict[str, bytes]:
         return {file.name: file.read_bytes() for file in database_files(self.database.parent)}
@@ -49,36 +49,38 @@ class Trial:
         """Add a line to the history that is printed if the trial fails."""
         self.history.append(event)
 
-    def apply_to_model(self, call: Call) -> object:
-        """Advance the model by a call, and return the result that the call must have."""
-        self.state, result = predict(self.state, call)
-        return result
-
     def check_call(self, process: Process, call: Call) -> None:
         """Run a call in the process and in the model. Compare the results, and then the rows."""
         self.log(str(call))
-        self.check_result(call, process.call(call))
-        self.check_rows()
+        result = process.call(call)
+        self.history[-1] += f"  # {result}"
+        self.model.check(call, self._value_of(call, result), self._committed())
 
-    def check_result(self, call: Call, actual: Result) -> None:
-        """Advance the model by a call that a process has run, and compare the results."""
-        expected = self.apply_to_model(call)
-        if isinstance(expected, Enum):  # a member of the model's Error
-            if not isinstance(actual, Raised) or expected.value not in actual.classes:
-                raise Failure(f"{call.operation} {actual}, expected {expected.value}")
-        elif actual != Returned.of(expected):
-            raise Failure(f"{call.operation} {actual}, expected {Returned.of(expected).text}")
+    def check_result(self, call: Call, result: Result) -> None:
+        """Advance the model by a call that a process has run, and compare only the results."""
+        assert_same(self._value_of(call, result), self.model.run(call), f"{call.operation}()")
 
     def check_rows(self) -> None:
-        """Compare the committed rows with the model's."""
+        assert_same(self._committed(), self.model.rows, "rows")
+
+    def _value_of(self, call: Call, result: Result) -> object:
+        """Return a result as the model would give it."""
+        if isinstance(result, Raised):
+            errors = {error.value: error for error in self.target.model.Error}
+            for name in result.classes:
+                if name in errors:
+                    return errors[name]
+            raise Failure(f"{call.operation}() {result}")
         try:
-            actual = self.target.read_committed(self.database)
+            return ast.literal_eval(result.text)
+        except (SyntaxError, ValueError):
+            raise Failure(f"{call.operation}() {result}, which is no plain value") from None
+
+    def _committed(self) -> State:
+        try:
+            return self.target.read_committed(self.database)
         except sqlite3.Error as error:
             raise Failure(f"cannot read the tables: {error}") from None
-        for table in self.state._fields:
-            for actual_row, expected_row in zip_longest(getattr(actual, table), getattr(self.state, table)):
-                if actual_row != expected_row:
-                    raise Failure(f"wrong row in {table}\nactual:   {actual_row}\nexpected: {expected_row}")
 
 
 def database_files(directory: Path) -> list[Path]:
@@ -95,10 +97,11 @@ def new_trial(target: Target) -> Iterator[Trial]:
     trial = Trial(target, Path(directory.name, DATABASE_NAME))
     try:
         yield trial
-    except Failure as failure:
+    except (Failure, Mismatch) as error:
+        failure = Failure(str(error))
         failure.history = trial.history
         failure.files = trial.files_after_kill or trial.read_files()
-        raise
+        raise failure from error
     finally:
         with uninterrupted():  # or Ctrl-C could leave half of the directory behind
             directory.cleanup()

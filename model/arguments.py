@@ -1,6 +1,6 @@
-"""The arguments of the operations: which values each allows, and which of them are worth trying after a history.
+"""The arguments of the operations: what each means, which values it allows, and which are worth trying after a history.
 
-The first option of an argument is the plainest, so a failure shrinks toward it. An option that is listed twice is
+The first option of an argument is the plainest, and the searches begin with it. An option that is listed twice is
 chosen twice as often. The model check tries all combinations of values, so it cannot afford all options. Most arguments
 therefore have a second, shorter list for it, which is called ``few``.
 """
@@ -10,7 +10,8 @@ from enum import Enum, auto
 from itertools import product
 from typing import Any, NamedTuple
 
-from . import client, worker
+from . import client, columns, worker
+from .columns import Sets, stored_in
 
 
 class History(NamedTuple):
@@ -42,6 +43,16 @@ class Kind(Enum):
     IDENTIFIER = auto()
     RATIO = auto()
     TICKET_LIST = auto()
+    JSON = auto()
+
+
+class Meaning(Enum):
+    """What an argument says about its call."""
+
+    CLOCK = auto()
+    """What time it is. Other arguments may hold a time, too, such as the cutoff of a purge."""
+    JOB = auto()
+    """Which job the call is about: an id, or a list that has ids."""
 
 
 Allowed = range | tuple[str, ...] | Kind | Mapping[str, "Allowed"]
@@ -59,6 +70,9 @@ class Argument(NamedTuple):
     options: Options
     few: Options | None = None
     """The few small values that the model check tries in place of the options. By default, it tries all options."""
+    means: Meaning | None = None
+    sets: Sets | None = None
+    """The column in which the call must store the argument, and how."""
 
     @property
     def is_ticket(self) -> bool:
@@ -84,6 +98,7 @@ def one_of(*options: object) -> Options:
 # The lease queue
 
 TIMES = range(10**15 - 60_000 + 1)
+TTLS = range(1, 60_001)
 DURATIONS = range(1, 60_001)
 DELAYS = range(60_001)
 QUANTITIES = range(1, 1001)
@@ -98,7 +113,7 @@ TICKETS: Mapping[str, Allowed] = {
     "attempt": ATTEMPTS,
     "lease_until": COUNTERS,
 }
-JOB_IDS = ("a", "A", "qty", "7")  # as SQL, the last two would be a column and a number
+JOB_IDS = ("a", "A", "7", "qty")  # as SQL, the last two would be a number and a column
 
 
 def _moments(history: History) -> list[int]:
@@ -188,6 +203,11 @@ def _few_owners(history: History) -> list[str]:
     return ["v", "w"] if history.tickets else ["v"]
 
 
+def _few_responses(history: History) -> list[object]:
+    """Return a retry, too, only after a redrive. Earlier, that shortcut to a dead job would double the states."""
+    return [True, "Retryable"] if history.state.redrives else [True]
+
+
 def _present(history: History) -> list[int]:
     return [history.now_ms]
 
@@ -207,30 +227,37 @@ def _edits(history: History) -> list[tuple[str, str, int]]:
     return edits
 
 
-NEW_ID = Argument("event.id", Kind.IDENTIFIER, _ids_to_enqueue, few=_few_ids_to_enqueue)
-QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000), few=_few_quantities)
-NOW = Argument("now_ms", TIMES, _moments, few=_present)
-TTL = Argument("ttl_ms", DURATIONS, one_of(20, 60_000, 1), few=one_of(3))
-MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 16, 4), few=one_of(2))
-OWNER = Argument("owner", Kind.IDENTIFIER, one_of("v", "w"), few=_few_owners)
-LEASE = Argument("lease_ms", DURATIONS, lambda past: [5, 1, 60_000, *_durations(past, DURATIONS)], few=one_of(1, 2))
+def _lease_durations(history: History) -> list[int]:
+    return [5, 1, DURATIONS[-1], *_durations(history, DURATIONS)]
+
+
+def _delays(history: History) -> list[int]:
+    return [0, 2, DELAYS[-1], *_durations(history, DELAYS)]
+
+
+NEW_ID = Argument("event.id", Kind.IDENTIFIER, _ids_to_enqueue, _few_ids_to_enqueue, Meaning.JOB, stored_in("id"))
+QTY = Argument("event.qty", QUANTITIES, one_of(5, 1000), few=_few_quantities, sets=stored_in("qty"))
+NOW = Argument("now_ms", TIMES, _moments, few=_present, means=Meaning.CLOCK, sets=stored_in("at_ms"))
+TTL = Argument("ttl_ms", TTLS, one_of(20, TTLS[-1], 1), few=one_of(3), sets=columns.DEADLINE)
+MAX_ATTEMPTS = Argument("max_attempts", ATTEMPTS, one_of(2, 1, 16, 4), few=one_of(2), sets=stored_in("max_attempts"))
+OWNER = Argument("owner", Kind.IDENTIFIER, one_of("v", "w"), few=_few_owners, sets=columns.HOLDER)
+LEASE = Argument("lease_ms", DURATIONS, _lease_durations, few=one_of(1, 2), sets=columns.END_OF_LEASE)
 TICKET = Argument("ticket", TICKETS, _tickets, few=lambda past: past.tickets)
 TICKET_LIST = Argument("tickets", Kind.TICKET_LIST, _ticket_lists, few=_few_ticket_lists)
-OUTCOME = Argument("outcome", OUTCOMES, one_of("retry", "ok", "permanent"))
-DELAY = Argument("delay_ms", DELAYS, lambda past: [0, 2, 60_000, *_durations(past, DELAYS)], few=one_of(0, 1))
-JOB_ID = Argument("job_id", Kind.IDENTIFIER, _ids)
-DEAD_ID = Argument("job_id", Kind.IDENTIFIER, _ids_to_redrive, few=_ids)
-NOTE = Argument("note", Kind.IDENTIFIER, one_of("why", "other"), few=one_of("why"))
-CHANGE = Argument("change", None, _edits, few=one_of())  # the model check is about the program, not an operator's SQL
-JITTER = Argument("jitter", Kind.RATIO, one_of(0, 0.01, 0.02, 1), few=one_of(0))  # the small ones end before a deadline
+OUTCOME = Argument("outcome", OUTCOMES, one_of("retry", "ok", "permanent"), sets=columns.STATUS)
+DELAY = Argument("delay_ms", DELAYS, _delays, few=one_of(0, 1), sets=columns.END_OF_DELAY)
+JOB_ID = Argument("job_id", Kind.IDENTIFIER, _ids, means=Meaning.JOB)
+DEAD_ID = Argument("job_id", Kind.IDENTIFIER, _ids_to_redrive, few=_ids, means=Meaning.JOB)
+NOTE = Argument("note", Kind.IDENTIFIER, one_of("why", "other"), few=one_of("why"), sets=stored_in("note"))
+# The model check is about the program, and not about an operator's SQL.
+CHANGE = Argument("change", None, _edits, few=one_of(), means=Meaning.JOB)
+# With the small ones, the backoff ends before a deadline.
+JITTER = Argument("jitter", Kind.RATIO, one_of(0.01, 0, 0.02, 1), few=one_of(1), sets=columns.END_OF_BACKOFF)
 
-# What the two callbacks of run_once return.
-CLAIM_TIME = Argument("claim_ms", TIMES, _moments, few=_present)
-RESPONSE = Argument("response", None, one_of(True, None, 1, "Retryable", "Permanent", "KeyError"), few=one_of(True))
-FINISH_TIME = Argument("finish_ms", TIMES, _ends_of_sending, few=_present)
-
-CLOCK_READINGS = (NOW.name, CLAIM_TIME.name, FINISH_TIME.name)
-"""The parameters that say what time it is. Others may hold a time, too, such as the cutoff of a purge."""
+# What the two callbacks of run_once return. A string is the name of an exception.
+CLAIM_TIME = Argument("claim_ms", TIMES, _moments, few=_present, means=Meaning.CLOCK)
+RESPONSE = Argument("response", None, one_of(True, None, 1, "Retryable", "Permanent", "KeyError"), few=_few_responses)
+FINISH_TIME = Argument("finish_ms", TIMES, _ends_of_sending, few=_present, means=Meaning.CLOCK)
 
 # The event receiver
 

@@ -1,14 +1,13 @@
 """A call of an operation, and what the model predicts for it."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from itertools import takewhile
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
-from . import worker
-from .arguments import History
+from .arguments import Argument, History
 from .operations import OPERATIONS, Choose, Operation
 from .tables import State
-from .worker import Job, Lease
+from .worker import Lease
 
 
 class RealCall:
@@ -20,14 +19,8 @@ class RealCall:
         self.keywords = keywords
 
     def __str__(self) -> str:
-        return f"{self.function}({self._arguments_after('con')})"
-
-    def __repr__(self) -> str:
-        return f"RealCall({self._arguments_after(literal(self.function))})"
-
-    def _arguments_after(self, first: str) -> str:
         keywords = [f"{name}={literal(value)}" for name, value in self.keywords.items()]
-        return ", ".join([first, *map(literal, self.arguments), *keywords])
+        return f"{self.function}({', '.join(['con', *map(literal, self.arguments), *keywords])})"
 
 
 class Call:
@@ -87,29 +80,22 @@ class Call:
         """What the clock reads during the call, as far as that is known."""
         if self.made_at is not None:
             return [self.made_at]
-        return [] if self is REOPEN else OPERATIONS[self.operation].times_in(self.arguments)
+        return OPERATIONS[self.operation].times_in(self.arguments)
 
     @property
     def tickets(self) -> list[Lease]:
         """The tickets among the arguments, alone or in a list."""
-        return [value for value in self.values() if isinstance(value, Lease)]
+        tickets = []
+        for value in self.arguments:
+            if isinstance(value, Lease):
+                tickets.append(value)
+            elif type(value) in (list, tuple):
+                tickets += [item for item in value if isinstance(item, Lease)]
+        return tickets
 
-    def values(self) -> Iterator[object]:
-        """Yield the arguments, with the items of a list or a tuple in its place."""
-        for argument in self.arguments:
-            if type(argument) in (list, tuple):
-                yield from argument
-            else:
-                yield argument
-
-    def get(self, name: str) -> Any:
-        """Return the argument of this name, such as ``event.id``, or None if the call has none."""
-        position = OPERATIONS[self.operation].positions.get(name, len(self.arguments))
-        return self.arguments[position] if position < len(self.arguments) else None
-
-    def __contains__(self, name: str) -> bool:
-        """Return whether the operation has an argument of this name."""
-        return name in OPERATIONS[self.operation].positions
+    def declared(self) -> Iterator[tuple[Argument, Any]]:
+        """Yield the declaration of each argument that the call has, with its value."""
+        return zip(OPERATIONS[self.operation].arguments, self.arguments, strict=False)
 
     def with_only(self, ticket: Lease | None) -> "Call":
         """Return the same call with this ticket in place of its ticket, or of its whole list of tickets."""
@@ -124,7 +110,7 @@ class Call:
     def by_name(self) -> dict[str, Any]:
         """Return the arguments as the program takes them, by the names of its parameters."""
         values: dict[str, Any] = {}
-        for argument, value in zip(OPERATIONS[self.operation].arguments, self.arguments, strict=False):
+        for argument, value in self.declared():
             name, _, key = argument.name.partition(".")
             if key:
                 values.setdefault(name, {})[key] = value
@@ -135,7 +121,8 @@ class Call:
     def real(self) -> RealCall:
         """Return the same call as the program takes it. Numbers get their names, so that a report is easy to read."""
         keywords = self.by_name()
-        unnamed = takewhile(lambda name: not isinstance(keywords[name], int), list(keywords))
+        optional = OPERATIONS[self.operation].optional
+        unnamed = takewhile(lambda name: name not in optional and not isinstance(keywords[name], int), list(keywords))
         arguments = [keywords.pop(name) for name in unnamed]
         return RealCall(self.operation, *arguments, **keywords)
 
@@ -144,70 +131,8 @@ REOPEN = Call("reopen")
 """Closes the connection and opens a new one. In the model, nothing happens."""
 
 
-class JobChanges(NamedTuple):
-    """What a call has done to the table of jobs."""
-
-    written: Sequence[Job] = ()
-    """The rows that are new or have changed."""
-    updated: Sequence[tuple[Job, Job]] = ()
-    """The old and the new row of each job that has changed."""
-    removed: Sequence[Job] = ()
-
-    @classmethod
-    def between(cls, before: worker.State, after: worker.State) -> Self:
-        unmatched = {job.id: job for job in before.jobs}
-        written = []
-        updated = []
-        for new in after.jobs:
-            old = unmatched.pop(new.id, None)
-            if old is None:
-                written.append(new)
-            elif old[1:] != new[1:]:  # seq alone changes if an earlier job is removed
-                written.append(new)
-                updated.append((old, new))
-        return cls(written, updated, list(unmatched.values()))
-
-
-NO_CHANGES = JobChanges()
-
-
-class Transition:
-    """A call after a history, with the state and the result that the model predicts."""
-
-    is_repeated = False
-
-    def __init__(self, history: History, call: Call) -> None:
-        self.history = history
-        self.call = call
-        self.times = call.times
-        self.now_ms = self.times[0] if self.times else history.now_ms
-        """The time at which the call begins."""
-        self.tickets = call.tickets
-        self.before = history.state
-        self.after, self.result = predict(self.before, call)
-        self.changes_state = self.after is not self.before and self.after != self.before
-        self.jobs = NO_CHANGES
-        if self.changes_state and isinstance(self.after, worker.State):
-            self.jobs = JobChanges.between(self.before, self.after)
-
-    def repeated_after(self, history: History) -> "Transition":
-        """Return the same transition after a history that differs only in its old tickets."""
-        repeated = object.__new__(Transition)  # copy.copy would double the time of the model check
-        repeated.__dict__ = {**self.__dict__, "history": history, "is_repeated": True}
-        return repeated
-
-    @property
-    def operation(self) -> Operation:
-        return OPERATIONS[self.call.operation]
-
-    def next_history(self) -> History:
-        return self.history.at(*self.times).followed_by(self.after)
-
-
 def predict(state: State, call: Call) -> tuple[State, object]:
     """Return the state after the call, and the result that the program must give. A killed call has no result."""
-    if call is REOPEN:
-        return state, None
     after, result = OPERATIONS[call.operation].apply(state, call.arguments)
     if call.killed_at and (hooks := call.hooks(state)):
         return (after if hooks[call.killed_at] else state), None
@@ -225,5 +150,14 @@ def as_real(value: object) -> object:
 
 
 def literal(value: object) -> str:
-    """Return a value as source code, with double quotes. No string that the harness generates contains a quote."""
-    return repr(value).replace("'", '"')
+    """Return a value as source code. A string gets double quotes, as in the project's style, unless it contains one."""
+    if type(value) is dict:
+        return "{" + ", ".join(f"{literal(key)}: {literal(item)}" for key, item in value.items()) + "}"
+    if type(value) is list:
+        return "[" + ", ".join(map(literal, value)) + "]"
+    if type(value) is tuple:
+        return "(" + ", ".join(map(literal, value)) + ("," if len(value) == 1 else "") + ")"
+    text = repr(value)
+    if type(value) in (str, bytes) and '"' not in text:
+        return text.replace("'", '"')
+    return text

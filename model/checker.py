@@ -18,11 +18,12 @@ from itertools import product
 
 from . import client, worker
 from .arguments import History
-from .calls import Call, Transition
+from .calls import Call
 from .guarantees import find_breach
 from .operations import QUEUE, RECEIVER, Operation
 from .search import Search
 from .tables import State
+from .transitions import Transition
 
 Known = dict[tuple[str, ...], Transition]
 """The calls that have been made with some rows and clock, by their operation and the text of their arguments."""

@@ -6,10 +6,8 @@ The diagram is not drawn by hand: it has an arrow for each change of a job's sta
 from collections import defaultdict
 from collections.abc import Iterator
 
-from .calls import Transition
 from .checker import Scope, one_job
 from .guarantees import QUEUE_GUARANTEES
-from .operations import OPERATIONS
 
 NO_ROW = "[*]"  # Mermaid's symbol for the start and the end
 
@@ -23,20 +21,12 @@ def _arrows(scope: Scope) -> Iterator[str]:
     """Yield an arrow for each operation between two statuses, with the reasons that the operation writes."""
     reasons = defaultdict(set)
     for *_, step in scope.search().paths(scope.max_calls):
-        if OPERATIONS[step.call.operation].is_transaction:
-            for old_status, new_status, reason in _moves(step):
+        if step.operation.is_transaction:
+            for old_status, new_status, reason in step.jobs.moves():
                 reasons[old_status, new_status, step.call.operation].add(reason)
     for (old_status, new_status, operation), found in reasons.items():
         listed = ", ".join(sorted(filter(None, found)))
-        yield f"    {old_status} --> {new_status}: {operation}" + (f" ({listed})" if listed else "")
-
-
-def _moves(step: Transition) -> Iterator[tuple[str, str, str | None]]:
-    old_statuses = {old.id: old.status for old, _ in step.jobs.updated}
-    for job in step.jobs.written:
-        yield old_statuses.get(job.id, NO_ROW), job.status, job.reason
-    for job in step.jobs.removed:
-        yield job.status, NO_ROW, None
+        yield f"    {old_status or NO_ROW} --> {new_status or NO_ROW}: {operation}" + (f" ({listed})" if listed else "")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 A comparison shows that a program agrees with its model. But one person usually writes both, and can make the same
 mistake twice. These guarantees come from the exercises instead. They look at what a call is given, what it changes and
 what it returns, so they also bind an operation that is added later. They know only two by name: ``claim`` polls for any
-job, and ``redrive`` brings one back. ``reading.py`` tells a worker from an operator, and a refusal from a success.
+job, and ``redrive`` brings one back. Who makes a call, and what its arguments mean, is declared in ``operations.py``.
 
 The model check and the state machines check each guarantee after each call.
 """
@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterator
 from itertools import combinations
 from typing import NamedTuple
 
-from . import client, reading, worker
-from .arguments import DURATIONS
-from .calls import Transition
-from .operations import OPERATIONS, has_written
-from .reading import find_job, has_ticket, is_due, is_held
+from . import client, results, worker
+from .arguments import TTLS
+from .columns import Write, begins_a_life
+from .operations import OPERATIONS, Caller, has_written
+from .transitions import Transition, find_job, is_new_lease, leased_ids
 from .worker import STATUSES, UNFINISHED, Audit, Error, Job, ticket_of
 
 Check = Callable[[Transition], Iterator[str]]
@@ -59,12 +59,21 @@ def guarantee(
     return register
 
 
+def _is_held(job: Job, now_ms: int) -> bool:
+    return job.lease_until is not None and now_ms < job.lease_until
+
+
+def _is_due(job: Job, now_ms: int) -> bool:
+    """Return whether the backoff or the lease of an unfinished job has ended, and its deadline has not come."""
+    return job.status in UNFINISHED and (job.lease_until or job.available_at) <= now_ms < job.deadline
+
+
 # The lease queue: who may act on a job
 
 
 @guarantee(QUEUE_GUARANTEES, "only the newest ticket of a job has any effect")
 def _old_tickets_are_void(step: Transition) -> Iterator[str]:
-    for ticket in reading.accepted_tickets(step):
+    for ticket in step.accepted_tickets():
         job = find_job(step.before, ticket.id)
         if job is None:
             yield f"accepts a ticket for {ticket.id!r}, which is not in the queue"
@@ -74,9 +83,9 @@ def _old_tickets_are_void(step: Transition) -> Iterator[str]:
 
 @guarantee(QUEUE_GUARANTEES, "a ticket has an effect only while its lease lasts")
 def _ended_leases_are_void(step: Transition) -> Iterator[str]:
-    for ticket in reading.accepted_tickets(step):
+    for ticket in step.accepted_tickets():
         job = find_job(step.before, ticket.id)
-        if job and not is_held(job, step.now_ms):
+        if job and not _is_held(job, step.now_ms):
             ending = f"ended at {job.lease_until} ms" if job.status == "leased" else f"is over: the job is {job.status}"
             yield f"accepts a ticket at {step.now_ms} ms, but the lease of {job.id!r} {ending}"
 
@@ -85,9 +94,9 @@ def _ended_leases_are_void(step: Transition) -> Iterator[str]:
 def _live_leases_are_kept(step: Transition) -> Iterator[str]:
     """``cancel(job_id)`` passes, and ``fail(job_id, owner)`` fails."""
     for old, new in step.jobs.updated:
-        if is_held(old, step.now_ms) and not has_ticket(step, old) and ticket_of(new) != ticket_of(old):
+        if _is_held(old, step.now_ms) and not step.has_ticket(old) and ticket_of(new) != ticket_of(old):
             is_given_up = new.status not in (*UNFINISHED, "done")
-            if not (is_given_up and reading.is_by_operator(step, old)):
+            if not (is_given_up and step.is_by_operator):
                 yield f"has no ticket for {old.id!r}, which {old.owner!r} holds until {old.lease_until} ms"
 
 
@@ -96,9 +105,9 @@ def _tokens_are_new(step: Transition) -> Iterator[str]:
     """A holder may get its own token back, as from a heartbeat."""
     if not step.result and not step.changes_state:
         return
-    for ticket in (*reading.tickets_in(step.result), *reading.written_leases(step)):
+    for ticket in (*results.tickets_in(step.result), *step.written_leases()):
         job = find_job(step.before, ticket.id)
-        if job and has_ticket(step, job) and (job.token, job.owner) == (ticket.token, ticket.owner):
+        if job and step.has_ticket(job) and (job.token, job.owner) == (ticket.token, ticket.owner):
             continue
         for earlier in (*step.history.tickets, *step.before.jobs):
             if (earlier.id, earlier.token) == (ticket.id, ticket.token):
@@ -116,7 +125,7 @@ def _tokens_only_grow(step: Transition) -> Iterator[str]:
 def _done_means_delivered(step: Transition) -> Iterator[str]:
     for job in step.jobs.written:
         old = find_job(step.before, job.id)
-        if job.status == "done" and (old is None or (old.status != "done" and not reading.is_by_holder(step, old))):
+        if job.status == "done" and (old is None or (old.status != "done" and not step.is_by_holder(old))):
             yield f"marks {job.id!r} as done, but has no ticket for it"
 
 
@@ -156,16 +165,17 @@ def _leases_end_in_time(step: Transition) -> Iterator[str]:
 
 @guarantee(QUEUE_GUARANTEES, "each lease uses one attempt of a budget, which only a redrive renews")
 def _attempts_are_counted(step: Transition) -> Iterator[str]:
-    """The holder may return that one attempt, as a worker that shuts down might."""
+    """The holder may return that one attempt, as a worker that shuts down might, if the operation declares that."""
     for job in step.jobs.written:
         if not 0 <= job.attempts <= job.max_attempts:
             yield f"leaves {job.id!r} with {job.attempts} of {job.max_attempts} attempts"
         old = find_job(step.before, job.id)
-        if old is None or reading.begins_a_life(step, job):
+        if old is None or begins_a_life(old, job):
             allowed = [int(job.status == "leased")]
         else:
-            expected = old.attempts + reading.is_new_lease(old, job)
-            allowed = [expected, expected - 1] if has_ticket(step, old) else [expected]
+            expected = old.attempts + is_new_lease(old, job)
+            may_refund = step.has_ticket(old) and "attempts" in step.operation.writes
+            allowed = [expected, expected - 1] if may_refund else [expected]
         if job.attempts not in allowed:
             yield f"leaves {job.id!r} with attempts={job.attempts}, expected {allowed[0]}"
 
@@ -179,10 +189,10 @@ def _done_is_final(step: Transition) -> Iterator[str]:
 
 @guarantee(QUEUE_GUARANTEES, "only an operator redrives a job, and each redrive is audited")
 def _redrives_are_audited(step: Transition) -> Iterator[str]:
-    added = reading.added_audits(step)
+    added = step.added_audits()
     for old, new in step.jobs.updated:
         if old.status == "dead" and new.status != "dead":
-            if not reading.is_by_operator(step, old):
+            if not step.is_by_operator:
                 yield f"makes the dead job {old.id!r} {new.status}, but is the call of a worker or a producer"
             if (old.id, old.token) not in [(audit.id, audit.token) for audit in added]:
                 yield f"makes the dead job {old.id!r} {new.status}, and adds no audit row with its token"
@@ -199,21 +209,22 @@ def _reasons_are_true(step: Transition) -> Iterator[str]:
     for old, new in step.jobs.updated:
         if new.status != "dead" or (old.status, old.reason) == ("dead", new.reason):
             continue
-        is_by_holder = reading.is_by_holder(step, old)
+        is_by_holder = step.is_by_holder(old)
         match new.reason:
             case "exhausted":
                 is_true = new.attempts >= new.max_attempts
             case "deadline" if is_by_holder:
-                delay_ms = step.call.get("delay_ms")  # without it, the operation has a backoff of its own
-                is_true = delay_ms is None or step.now_ms + delay_ms >= new.deadline
+                # Without an argument for the delay, the operation has a backoff of its own.
+                due_times = step.requests(new._replace(status="pending")).get("available_at", [new.deadline])
+                is_true = max(due_times) >= new.deadline
             case "deadline":
                 is_true = step.now_ms >= new.deadline
             case "permanent" if is_by_holder:
-                is_true = step.call.get("outcome") in (None, "permanent")
+                is_true = step.value_for("status") in (None, "permanent")
             case "permanent":
-                is_true = reading.is_named_by_operator(step, old)
+                is_true = step.is_by_operator and old.id in step.named_ids()
             case _:
-                is_true = new.reason != "retry" and (is_by_holder or reading.is_by_operator(step, old))
+                is_true = new.reason != "retry" and (is_by_holder or step.is_by_operator)
         if not is_true:
             facts = f"{new.attempts} of {new.max_attempts} attempts, and a deadline at {new.deadline} ms"
             yield f"gives {new.id!r} up at {step.now_ms} ms with reason={new.reason!r}, but the job has {facts}"
@@ -224,11 +235,11 @@ def _limits_are_kept(step: Transition) -> Iterator[str]:
     """A backoff begins when a lease ends. A redrive sets a new deadline, and keeps the budget by default."""
     for old, new in step.jobs.updated:
         columns = ["deadline", "max_attempts"]
-        if reading.begins_a_life(step, new):
-            columns = [] if "max_attempts" in step.call else ["max_attempts"]
-        elif reading.is_named_by_operator(step, old):
+        if begins_a_life(old, new):
+            columns = [] if "max_attempts" in step.requests(new) else ["max_attempts"]
+        elif step.is_by_operator and old.id in step.named_ids():
             columns = []
-        elif old.status == new.status == "pending" and not reading.is_new_lease(old, new):
+        elif old.status == new.status == "pending" and not is_new_lease(old, new):
             columns.append("available_at")
         for column in columns:
             if getattr(new, column) != getattr(old, column):
@@ -237,9 +248,18 @@ def _limits_are_kept(step: Transition) -> Iterator[str]:
 
 @guarantee(QUEUE_GUARANTEES, "a call stores the values that it is given")
 def _arguments_are_stored(step: Transition) -> Iterator[str]:
-    for row, column, allowed in reading.requested_values(step):
-        if getattr(row, column) not in allowed:
-            yield f"stores {column}={getattr(row, column)!r} for {row.id!r}, expected {allowed[0]!r}"
+    """A job that is enqueued or redriven is due at once, unless an argument sets the time."""
+    if not step.changes_state:
+        return
+    rows: list[Job | Audit] = [*step.jobs.written, *step.added_audits()]
+    for row in rows:
+        requests = step.requests(row)
+        if isinstance(row, Job) and begins_a_life(find_job(step.before, row.id), row):
+            at_once = {"available_at": [step.now_ms]} if step.times else {}
+            requests = {"status": UNFINISHED, **at_once, **requests}
+        for column, allowed in requests.items():
+            if getattr(row, column) not in allowed:
+                yield f"stores {column}={getattr(row, column)!r} for {row.id!r}, expected {allowed[0]!r}"
 
 
 # What must happen
@@ -248,8 +268,8 @@ def _arguments_are_stored(step: Transition) -> Iterator[str]:
 @guarantee(QUEUE_GUARANTEES, "no job is handed out before its time, or after its deadline")
 def _only_due_jobs_are_leased(step: Transition) -> Iterator[str]:
     for old, new in step.jobs.updated:
-        is_claimed = reading.is_new_lease(old, new) and not has_ticket(step, old)
-        if is_claimed and old.status in UNFINISHED and not is_due(old, step.now_ms):
+        is_claimed = is_new_lease(old, new) and not step.has_ticket(old)
+        if is_claimed and old.status in UNFINISHED and not _is_due(old, step.now_ms):
             span = f"from {old.lease_until or old.available_at} ms until {old.deadline} ms"
             yield f"leases {old.id!r} at {step.now_ms} ms, but the job is due only {span}"
 
@@ -262,22 +282,22 @@ def _due_jobs_are_leased(step: Transition) -> Iterator[str]:
     there, it must lease here: a retry or a near deadline is no reason to pass a job over. Neither is an expired lease,
     unless the operation never takes one over, and leaves that to ``claim``.
     """
-    if "owner" not in step.call or step.tickets or step.call.killed_at:
+    if step.operation.caller is not Caller.WORKER or step.tickets or step.call.killed_at:
         return
-    due = [job for job in step.before.jobs if is_due(job, step.now_ms) and job.attempts < job.max_attempts]
+    due = [job for job in step.before.jobs if _is_due(job, step.now_ms) and job.attempts < job.max_attempts]
     if step.call.operation != "claim":
         due = [job for job in due if job.status == "pending" or _would_take_over(step, job)]
     if not due:
         return
-    leased = reading.leased_ids(step.before, step.after)
+    leased = leased_ids(step.before, step.after)
     as_new = step.before._replace(jobs=tuple(map(_as_new, due)), redrives=())
     after, _ = step.operation.model(as_new, *step.call.arguments)
-    for job_id in reading.leased_ids(as_new, after):
+    for job_id in leased_ids(as_new, after):
         if job_id not in leased:
             yield f"does not lease {job_id!r}, which is due at {step.now_ms} ms, but would if the job were new"
     for older, newer in combinations(as_new.jobs, 2):
         is_alike = older._replace(seq=newer.seq, id=newer.id, deadline=newer.deadline) == newer
-        if is_alike and newer.id in leased and older.id not in leased and newer.id not in step.call.values():
+        if is_alike and newer.id in leased and older.id not in leased and newer.id not in step.named_ids():
             yield f"leases {newer.id!r}, although the older job {older.id!r} is due, too"
 
 
@@ -285,12 +305,12 @@ def _would_take_over(step: Transition, job: Job) -> bool:
     """Return whether the call leases the job if that is the only one, and its first lease has ended long ago."""
     before = step.before._replace(jobs=(job._replace(attempts=1, token=1, lease_until=-1),), redrives=())
     after, _ = step.operation.model(before, *step.call.arguments)
-    return bool(reading.leased_ids(before, after))
+    return bool(leased_ids(before, after))
 
 
 def _as_new(job: Job) -> Job:
     without_a_past = job._replace(status="pending", attempts=0, token=0, owner=None, lease_until=None, reason=None)
-    return without_a_past._replace(available_at=0, deadline=job.deadline + DURATIONS[-1])
+    return without_a_past._replace(available_at=0, deadline=job.deadline + TTLS[-1])
 
 
 @guarantee(QUEUE_GUARANTEES, "the holder of a live lease is not refused")
@@ -341,12 +361,12 @@ def _no_job_is_stranded(step: Transition) -> Iterator[str]:
 @guarantee(QUEUE_GUARANTEES, "a call that is refused changes nothing, except that it may quarantine jobs")
 def _refusals_are_true(step: Transition) -> Iterator[str]:
     """``run_once`` is several transactions, and keeps its claim after an error."""
-    if step.operation.is_transaction and not step.call.killed_at and reading.is_refusal(step.result):
+    if step.operation.is_transaction and not step.call.killed_at and results.is_refusal(step.result):
         quarantined = [new for _, new in step.jobs.updated if new.reason in ("deadline", "exhausted")]
-        rows: list[Job | Audit] = [*step.jobs.written, *step.jobs.removed, *reading.added_audits(step)]
+        rows: list[Job | Audit] = [*step.jobs.written, *step.jobs.removed, *step.added_audits()]
         for row in rows:
             if row not in quarantined or step.tickets:
-                yield f"{reading.told(step.result)}, but has written a row for {row.id!r}"
+                yield f"{results.told(step.result)}, but has written a row for {row.id!r}"
 
 
 @guarantee(QUEUE_GUARANTEES, "what a call returns is true of the rows")
@@ -355,39 +375,55 @@ def _answers_are_true(step: Transition) -> Iterator[str]:
         return
     for untruths in (_about_leases, _about_the_new_job, _about_the_status, _about_the_change):
         for fact in untruths(step):
-            yield f"{reading.told(step.result)}, but {fact}"
+            yield f"{results.told(step.result)}, but {fact}"
 
 
 def _about_leases(step: Transition) -> Iterator[str]:
     """A ticket is that of the stored lease, and a worker gets the ticket of each lease that it takes."""
-    returned = reading.tickets_in(step.result)
+    returned = results.tickets_in(step.result)
     for ticket in returned:
         job = find_job(step.after, ticket.id)
         if job is None or ticket != ticket_of(job):
             yield f"the stored lease of {ticket.id!r} is {job and ticket_of(job)}"
     if step.operation.is_transaction and not step.tickets:
-        for ticket in reading.written_leases(step):
+        for ticket in step.written_leases():
             if ticket not in returned:
                 yield f"has also stored {ticket}, which nobody can finish"
 
 
 def _about_the_new_job(step: Transition) -> Iterator[str]:
-    """True says that the job is new, False that the same job is known, and a conflict that its quantity differs."""
-    if (job_id := step.call.get("event.id")) is None:
+    """True says that the job is new, False that the call is a duplicate, and a conflict that it is none."""
+    if not step.operation.duplicate:
         return
+    job_id = step.named_ids()[0]
     known = find_job(step.before, job_id)
     stored = find_job(step.after, job_id)
-    has_that_quantity = stored is not None and stored.qty == step.call.get("event.qty")
+    is_same = stored is not None and _is_duplicate_of(stored, step)
+    names = " and ".join(argument.name for argument in step.operation.duplicate)
     if step.result is True and known:
         yield f"{job_id!r} was already in the queue"
-    if isinstance(step.result, bool) and not has_that_quantity:
-        yield f"no row has {job_id!r} with that quantity"
-    if step.result is Error.CONFLICT and (known is None or has_that_quantity):
-        yield f"no row has {job_id!r} with another quantity"
+    if isinstance(step.result, bool) and not is_same:
+        yield f"no row has {job_id!r} with that {names}"
+    if step.result is Error.CONFLICT and known is None:
+        yield f"{job_id!r} was not in the queue"
+    if step.result is Error.CONFLICT and is_same:
+        yield f"{job_id!r} has the same {names}, which is declared to make a duplicate"
+
+
+def _is_duplicate_of(job: Job, step: Transition) -> bool:
+    for argument, value in step.call.declared():
+        if argument.sets and argument in step.operation.duplicate:
+            allowed = argument.sets.allowed(Write(value, [step.now_ms], old=None, new=job))
+            if getattr(job, argument.sets.column) not in allowed:
+                return False
+    return True
 
 
 def _about_the_status(step: Transition) -> Iterator[str]:
-    for job_id, status in reading.reported_statuses(step):
+    """What a query returns may be anybody's data, such as a payload that happens to be "done"."""
+    if not step.result or not step.operation.writes:
+        return
+    for job_id, status in results.reported_statuses(step):
         job = find_job(step.after, job_id)
         if job is None or job.status != status:
             yield f"{job_id!r} is {job.status if job else 'not in the queue'}"
@@ -400,8 +436,18 @@ def _about_the_change(step: Transition) -> Iterator[str]:
     if step.result is True or (step.result in STATUSES and step.tickets):
         if not has_written(step.before, step.after, step.result):
             yield "has written nothing"
-    elif (number := reading.reported_number(step.result)) and number not in reading.true_numbers(step):
+    elif (number := results.reported_number(step.result)) and number not in results.true_numbers(step):
         yield f"the number of jobs that it has changed is {len(step.jobs.written) + len(step.jobs.removed)}"
+
+
+# The frame condition comes last, because any other guarantee says better what is wrong with a change.
+
+
+@guarantee(QUEUE_GUARANTEES, "a call writes only the columns and tables that its operation declares")
+def _only_declared_writes(step: Transition) -> Iterator[str]:
+    if step.changes_state and (undeclared := [name for name in step.writes() if name not in step.operation.writes]):
+        names = ", ".join(dict.fromkeys(undeclared))
+        yield f"changes {names}, which is not among the `writes` of {step.operation.name}"
 
 
 # The event receiver

@@ -1,17 +1,19 @@
 """The operations of both programs, each declared once.
 
-The model check, the rules of the state machines, the properties of transactions and arguments, the chaos experiments
-and the checks of Fencepost's engine all derive from these two tables.
+The model check, the prefixes, the properties of transactions and arguments, the chaos experiments and the checks of
+Fencepost's engine all derive from these two tables. The guarantees hold each call to its declaration.
 """
 
+import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
+from enum import Enum, auto
 from functools import cached_property
 from typing import Any
 
 from . import arguments as arg
 from . import client, worker
-from .arguments import Argument, History
+from .arguments import Argument, History, Meaning
 from .tables import State, renumbered
 
 Choose = Callable[[Sequence[Any]], Any]
@@ -19,6 +21,16 @@ Choose = Callable[[Sequence[Any]], Any]
 
 ROLLED_BACK = False
 COMMITTED = True
+
+
+class Caller(Enum):
+    """Who calls an operation of the queue."""
+
+    PRODUCER = auto()
+    WORKER = auto()
+    """It may act on a live lease only with the ticket."""
+    OPERATOR = auto()
+    """A person or a sweeper. Only an operator may redrive a job, or give it up without a ticket."""
 
 
 @dataclass(frozen=True)
@@ -34,20 +46,27 @@ class Operation:
     """A random call is worth trying only if some job has one of these statuses."""
     is_transaction: bool = True
     """Whether the function takes a connection, and is a single transaction on it."""
+    _: KW_ONLY  # The rest is for the queue.
+    caller: Caller | None = None
+    writes: tuple[str, ...] = ()
+    """The columns that may change in an existing job, and the tables whose rows may come and go. A query has none."""
+    duplicate: tuple[Argument, ...] = ()
+    """If a producer's id is known, the call is a duplicate if the job has these arguments, and else a conflict."""
 
     @property
     def name(self) -> str:
         return self.model.__name__
 
     @cached_property
-    def positions(self) -> dict[str, int]:
-        """The position of each argument, by its name."""
-        return {argument.name: position for position, argument in enumerate(self.arguments)}
-
-    @cached_property
     def clock_positions(self) -> list[int]:
         """The positions of the arguments that say what time it is."""
-        return [position for name, position in self.positions.items() if name in arg.CLOCK_READINGS]
+        return [position for position, argument in enumerate(self.arguments) if argument.means is Meaning.CLOCK]
+
+    @cached_property
+    def optional(self) -> set[str]:
+        """The parameters with a default in the model. A program gets them by name, so they may follow ``fault``."""
+        parameters = inspect.signature(self.model).parameters.values()
+        return {parameter.name for parameter in parameters if parameter.default is not parameter.empty}
 
     def apply(self, state: State, values: Sequence[Any]) -> tuple[State, object]:
         """Run the model. A model that deletes rows need not close the gaps in their numbers."""
@@ -104,32 +123,53 @@ def has_written(before: State, after: State, result: object) -> bool:
 
 
 QUEUE = (
-    Operation(worker.enqueue, [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.MAX_ATTEMPTS]),
+    Operation(
+        worker.enqueue,
+        [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.MAX_ATTEMPTS],
+        caller=Caller.PRODUCER,
+        writes=("jobs",),
+        duplicate=(arg.QTY,),
+    ),
     Operation(
         worker.claim,
         [arg.OWNER, arg.NOW, arg.LEASE],
+        caller=Caller.WORKER,
+        writes=("status", "attempts", "token", "owner", "lease_until", "reason"),
         hooks={"after-claim": ROLLED_BACK, "after-commit": COMMITTED},
         needs=("pending", "leased"),
     ),
     Operation(
         worker.finish,
         [arg.TICKET, arg.OUTCOME, arg.NOW, arg.DELAY],
+        caller=Caller.WORKER,
+        writes=("status", "available_at", "owner", "lease_until", "reason"),
         hooks={"after-finish": ROLLED_BACK, "after-commit": COMMITTED},
         needs=("leased",),
     ),
     Operation(
         worker.redrive,
         [arg.DEAD_ID, arg.NOW, arg.TTL, arg.NOTE],
+        caller=Caller.OPERATOR,
+        writes=("status", "attempts", "available_at", "deadline", "reason", "redrives"),
         hooks={"after-audit": ROLLED_BACK, "after-redrive": ROLLED_BACK, "after-commit": COMMITTED},
         needs=("dead",),
     ),
     Operation(
         worker.run_once,
         [arg.OWNER, arg.CLAIM_TIME, arg.RESPONSE, arg.FINISH_TIME, arg.JITTER, arg.LEASE],
+        caller=Caller.WORKER,
+        writes=("status", "attempts", "token", "available_at", "owner", "lease_until", "reason"),
         needs=("pending", "leased"),
         is_transaction=False,
     ),
-    Operation(worker.edit, [arg.CHANGE], needs=("pending", "leased"), is_transaction=False),  # plain SQL
+    Operation(
+        worker.edit,  # plain SQL
+        [arg.CHANGE],
+        caller=Caller.OPERATOR,
+        writes=("deadline", "max_attempts"),
+        needs=("pending", "leased"),
+        is_transaction=False,
+    ),
 )
 
 RECEIVER = (

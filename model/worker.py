@@ -5,6 +5,7 @@ arguments only. All times are integer milliseconds that the caller provides.
 """
 
 import math
+from bisect import bisect_left
 from enum import Enum
 from typing import Any, NamedTuple
 
@@ -232,5 +233,5 @@ def _status_and_reason(job: Job, outcome: str, retry_at: int) -> tuple[str, str 
 
 
 def _update(state: State, changed: Job) -> State:
-    jobs = [changed if job.seq == changed.seq else job for job in state.jobs]
-    return state._replace(jobs=tuple(jobs))
+    index = bisect_left(state.jobs, changed.seq, key=lambda job: job.seq)
+    return state._replace(jobs=(*state.jobs[:index], changed, *state.jobs[index + 1 :]))

@@ -8,10 +8,11 @@ import pytest
 
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import Client, Worker
-from stateful_tests.call_log import CALL_LOG, shown
+from stateful_tests.call_log import CALL_LOG, describe, shown
+from stateful_tests.database import Program
+from stateful_tests.omissions import Undeclared
 from stateful_tests.parts import EFFORT_OPTION, HANGS, WIDEN_OPTION, WRONG_MODEL
 from stateful_tests.reports import report_on
-from stateful_tests.scenarios import Program
 from stateful_tests.support import EFFORT, temporary_directory
 from stateful_tests.violations import Violation
 from stateful_tests.watchdog import WATCHDOG
@@ -33,8 +34,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Start the longest state machine first, so that the other tests run while it does."""
 
     def length(item: pytest.Item) -> int:
-        machine = getattr(getattr(item, "cls", None), "machine", None)
-        return machine.sequences * machine.steps if machine else 0
+        test = getattr(item, "cls", None)
+        return test.sequences * test.steps if hasattr(test, "machine") else 0
 
     items.sort(key=length, reverse=True)
 
@@ -46,13 +47,17 @@ def pytest_runtest_makereport(
     """Show the calls that have led to a failure, instead of a traceback."""
     report = yield
     if report.failed and call.excinfo:
-        text = report_on(item, call.excinfo, item.config.getoption("results", None) or DEFAULT_RESULTS)
+        try:
+            text = report_on(item, call.excinfo, item.config.getoption("results", None) or DEFAULT_RESULTS)
+        except Exception as error:  # noqa: BLE001 - pytest would end with an internal error, and hide the failure
+            text = None
+            report.sections.append(("cannot write a shorter report", describe(error)))
         if text and not item.config.getoption("fulltrace"):
             report.longrepr = text
         if WATCHDOG.problem:
             item.session.shouldfail = HANGS
             report.user_properties.append(("reason_to_stop", HANGS))
-        elif isinstance(call.excinfo.value, Violation):
+        elif isinstance(call.excinfo.value, Violation | Undeclared):
             report.user_properties.append(("reason_to_stop", WRONG_MODEL))
     return report
 
@@ -80,7 +85,7 @@ def programs(pytestconfig: pytest.Config) -> dict[str, Program]:
         target = target_type(file) if file else target_type.shipped()
         if not target.file.is_file():
             pytest.fail(f"{target.file} is not a Python file", pytrace=False)
-        programs[target.name] = Program(target, CALL_LOG.attach(target.load()))
+        programs[target.name] = Program.load(target)
     return programs
 
 

@@ -3,7 +3,7 @@
 import argparse
 import math
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
@@ -11,7 +11,7 @@ from typing import NamedTuple, Protocol
 import pytest
 
 from chaos import process
-from chaos.runner import DEFAULT_RESULTS, experiments_on, python_command, short_path, why_untestable
+from chaos.runner import DEFAULT_RESULTS, experiments_on, python_command, report, short_path, why_untestable
 from chaos.targets import Client, Target, Worker
 
 STATEFUL_TESTS = "stateful_tests"
@@ -23,7 +23,7 @@ HANG_TIMEOUT_S = 300
 
 # Reasons to skip the rest of the harness
 HANGS = "a call hangs, and would do so in many other tests"
-WRONG_MODEL = "the model is wrong, and the other checks compare the program with it"
+WRONG_MODEL = "the model or its declaration is wrong, and the other checks compare the program with it"
 
 WIDEN_OPTION = {
     "type": int,
@@ -77,6 +77,20 @@ class Listener(Protocol):
         """Take note of how much a test has covered."""
 
 
+@dataclass
+class _Deferred:
+    """A listener that keeps the outcomes until it is their turn."""
+
+    outcomes: list[Failure | None] = field(default_factory=list)
+    summaries: list[str] = field(default_factory=list)
+
+    def add(self, failure: Failure | None) -> None:
+        self.outcomes.append(failure)
+
+    def add_summary(self, line: str) -> None:
+        self.summaries.append(line)
+
+
 class Part(NamedTuple):
     """A row of the report."""
 
@@ -110,37 +124,36 @@ class Harness:
         The queue's state machine is one long test. The properties run on the other processors meanwhile, and their
         outcomes wait for their turn.
         """
-        properties: list[Failure | None] = []
-        yield Part("regressions", self._run_regressions)
+        properties = _Deferred()
+        # The names of kept tests are up to the user, and need not say which program they check, so all of them run.
+        if any(file.name != "__init__.py" for file in Path(REGRESSIONS).rglob("*.py")):
+            yield Part("regressions", partial(self._run_pytest, REGRESSIONS, jobs=1))
         yield Part("model check", self._run_model_check)
         yield Part("state machines", partial(self._run_machines, properties))
         yield Part("chaos", self._run_chaos)
         yield Part("properties", partial(self._report_properties, properties), is_timed=False)
 
-    def _run_regressions(self) -> None:
-        """Run all kept tests. Their names are up to the user, and need not say which program they check."""
-        if any(file.name != "__init__.py" for file in Path(REGRESSIONS).rglob("*.py")):
-            self._run_pytest(REGRESSIONS, jobs=1)
-
     def _run_model_check(self) -> None:
         """A search is as long as its bounds make it, so it has no timeout."""
-        outcomes: list[Failure | None] = []
+        outcomes = _Deferred()
         self._run_pytest(STATEFUL_TESTS, *self._selection("model_check"), timeout_s=0, later=outcomes)
         self._report_in_order(outcomes)
 
-    def _run_machines(self, properties: list[Failure | None]) -> None:
-        timeout_s = math.ceil(HANG_TIMEOUT_S * max(1, self.effort))
+    def _run_machines(self, properties: _Deferred) -> None:
+        timeout_s = math.ceil(HANG_TIMEOUT_S * (1 + max(1, self.effort)))  # Hypothesis may shrink for as long again
         self._run_pytest(STATEFUL_TESTS, *self._selection("not model_check"), timeout_s=timeout_s, later=properties)
 
-    def _report_properties(self, outcomes: list[Failure | None]) -> None:
-        if not outcomes:
+    def _report_properties(self, deferred: _Deferred) -> None:
+        if not deferred.outcomes:
             command = python_command("pytest", STATEFUL_TESTS)
             self.listener.add(Failure(STATEFUL_TESTS, "no property has run", [], command))
-        self._report_in_order(outcomes)
+        self._report_in_order(deferred)
 
-    def _report_in_order(self, outcomes: list[Failure | None]) -> None:
+    def _report_in_order(self, deferred: _Deferred) -> None:
         """The first failure is shown in full, so it must not depend on which process was faster."""
-        for failure in sorted(outcomes, key=lambda failure: failure.name if failure else ""):
+        for line in deferred.summaries:
+            self.listener.add_summary(line)
+        for failure in sorted(deferred.outcomes, key=lambda failure: failure.name if failure else ""):
             self.listener.add(failure)
             if failure and self.exit_first:
                 return
@@ -160,8 +173,7 @@ class Harness:
             try:
                 print(f"{experiment.title}: {experiment.run()}")
             except process.Failure as failure:
-                problem, *rows = str(failure).splitlines()
-                details = ["", *(f"    {event}" for event in failure.history), "", *(f"  {row}" for row in rows)]
+                problem, *details = report(str(failure), failure.history).split("\n")
                 details.append(experiment.keep_database(failure, self.results))
                 print(f"{experiment.title}: {problem}", *details, f"reproduce: {experiment.command}", sep="\n")
                 self.listener.add(Failure(f"chaos, {experiment.title}", problem, details, experiment.command))
@@ -176,7 +188,7 @@ class Harness:
         *arguments: str,
         jobs: int | None = None,
         timeout_s: int = HANG_TIMEOUT_S,
-        later: list[Failure | None] | None = None,
+        later: Listener | None = None,
     ) -> None:
         """Run some tests. If ``later`` is given, it gets the outcomes of those that are not state machines."""
         options = [f"--hypothesis-seed={self.seed}", *self._file_options()]
@@ -205,9 +217,7 @@ class Harness:
 class _Plugin:
     """A pytest plugin that tells the listener the outcome of each test."""
 
-    def __init__(
-        self, listener: Listener, options: list[str], later: list[Failure | None] | None, *, exit_first: bool
-    ) -> None:
+    def __init__(self, listener: Listener, options: list[str], later: Listener | None, *, exit_first: bool) -> None:
         self._listener = listener
         self._options = options
         self._later = later
@@ -229,7 +239,7 @@ class _Plugin:
         if report.passed and report.when == "call":
             self._pass_on(report, None)
             if summary := dict(report.user_properties).get("summary"):
-                self._listener.add_summary(summary)
+                self._listener_for(report).add_summary(summary)
         if not report.failed:
             return
         lines = str(report.longrepr).split("\n")
@@ -251,12 +261,15 @@ class _Plugin:
         reason_to_stop = dict(getattr(report, "user_properties", ())).get("reason_to_stop")
         self._pass_on(report, Failure(name, problem, details, self.command_for(report.nodeid), reason_to_stop))
 
+    def _listener_for(self, report: pytest.TestReport | pytest.CollectReport) -> Listener:
+        if self._later is not None and isinstance(report, pytest.TestReport) and "machine" not in report.keywords:
+            return self._later
+        return self._listener
+
     def _pass_on(self, report: pytest.TestReport | pytest.CollectReport, failure: Failure | None) -> None:
         """Unlike pytest's own -x, this lets no property stop a state machine, so a seed decides what is shown."""
-        if self._later is not None and isinstance(report, pytest.TestReport) and "machine" not in report.keywords:
-            self._later.append(failure)
-            return
-        self._listener.add(failure)
-        if failure and self._exit_first:
+        listener = self._listener_for(report)
+        listener.add(failure)
+        if failure and self._exit_first and listener is self._listener:
             # Under xdist, its controller decides when to stop, and ignores ``session.shouldstop``.
             self._controller.shouldstop = "stopping after the first failure"

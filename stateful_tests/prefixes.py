@@ -15,9 +15,10 @@ from functools import cache, partial
 
 from chaos.targets import Target
 from model.arguments import History
-from model.calls import Call, Transition
+from model.calls import Call
 from model.operations import OPERATIONS
 from model.search import Search
+from model.transitions import Transition
 from stateful_tests.scenarios import plain_calls
 from stateful_tests.situations import all_situations, situations_of
 

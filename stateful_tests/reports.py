@@ -6,38 +6,34 @@ from pathlib import Path
 
 import pytest
 
-from chaos.runner import short_path
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.comparison import Mismatch, describe
-from stateful_tests.machine import Unchecked
+from chaos.runner import report, short_path
+from stateful_tests.call_log import CALL_LOG, describe
+from stateful_tests.omissions import Unchecked
 from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.transcript import Transcript
-from stateful_tests.violations import Violation
+from stateful_tests.violations import Counterexample
 from stateful_tests.watchdog import WATCHDOG, Hang
 
+MAX_CALLS = 10  # of a property, which may have made hundreds
 REGRESSIONS = Path(__file__).with_name("regressions")
 
 
 def report_on(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException], results: Path) -> str | None:
     """Return the report, or None if the test has not called a program, so that a traceback says more."""
     error = raised.value
-    if isinstance(error, Hang) and isinstance(error.__cause__, Mismatch):
+    if isinstance(error, Hang) and isinstance(error.__cause__, Counterexample):
         error = error.__cause__
-    match error:
-        case Mismatch():
-            return f"{error}\n\n{_how_to_keep(error.transcript, results)}"
-        case Violation():
-            return f"{error}\n\n{_how_to_keep(error, results)}"
-        case Unchecked():
-            return str(error)
+    if isinstance(error, Counterexample):
+        return f"{error}\n\n{_how_to_keep(error, results)}"
+    if isinstance(error, Unchecked):
+        return str(error)
     return _report_on_property(item, raised) if CALL_LOG.lines() else None
 
 
-def _how_to_keep(failure: Transcript | Violation, directory: Path) -> str:
+def _how_to_keep(failure: Counterexample, directory: Path) -> str:
     try:
         file = write_regression_test(failure, directory)
-    except OSError as error:
-        return f"cannot write a regression test: {error}"
+    except Exception as error:  # noqa: BLE001 - whatever goes wrong here must not hide the failure
+        return f"cannot write a regression test: {describe(error)}"
     if (REGRESSIONS / file.name).exists():
         return f"already kept as a regression test: {short_path(REGRESSIONS / file.name)}"
     return f"keep as a regression test: {shlex.join(['cp', short_path(file), f'{short_path(REGRESSIONS)}/'])}"
@@ -55,5 +51,7 @@ def _report_on_property(item: pytest.Function, raised: pytest.ExceptionInfo[Base
         details = [*own_details, f"expected: {expectation}"]
     in_test = [entry for entry in raised.traceback if entry.path == item.path]
     where = [f"checked at {short_path(item.path)}:{entry.lineno + 1}" for entry in in_test[-1:]]
-    calls = [f"    {line}" for line in CALL_LOG.lines()]
-    return "\n".join([problem, "", *calls, "", *(f"  {line.strip()}" for line in [*details, *where]), ""])
+    calls = CALL_LOG.lines()
+    if len(calls) > MAX_CALLS:
+        calls = ["...", *calls[-MAX_CALLS:]]
+    return report("\n".join([problem, *details, *where]), calls) + "\n"

@@ -10,11 +10,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from model.calls import Call, predict
+from model.calls import Call, literal, predict
+from model.comparison import different_rows
 from model.tables import State
 from stateful_tests.call_log import CALL_LOG
-from stateful_tests.scenarios import Program, write_rows
-from stateful_tests.transcript import different_rows
+from stateful_tests.database import Program, write_rows
 
 
 class Outcome(NamedTuple):
@@ -72,7 +72,7 @@ class Race:
             for call in self.earlier:
                 database.check_call(call)
             database.con.set_trace_callback(before_statement)
-            result = database.call(self.call)
+            result = database.run(self.call)
             if not entries:
                 return None
             ((statement, rival_results),) = entries
@@ -81,11 +81,11 @@ class Race:
     def _log_rival(self, sql: str, results: list[object]) -> None:
         verb, *_ = sql.split()
         for call, result in zip(self.rival, results, strict=True):
-            CALL_LOG.comment(f"because a rival has run {call} before the {verb}: {result!r}")
+            CALL_LOG.comment(f"because a rival has run {call} before the {verb}: {literal(result)}")
 
     def _report(self, outcome: Outcome, *, call_first: Outcome, rival_first: Outcome) -> str:
         def results(each: Outcome) -> str:
-            return f"{each.result!r} and {', '.join(map(repr, each.rival_results))}"
+            return f"{literal(each.result)} and {', '.join(map(literal, each.rival_results))}"
 
         lines = [
             f"{self.call.operation}() has a race condition: no order of the calls has this outcome",

@@ -13,9 +13,9 @@ from typing import Any
 from chaos.targets import Target
 from model import client, worker
 from model.arguments import HUGE_SEQ, QUANTITIES, TICKET, TICKET_LIST, History
-from model.calls import Transition
 from model.operations import OPERATIONS
 from model.tables import State
+from model.transitions import Transition
 
 CONFLICT = client.Error.CONFLICT
 

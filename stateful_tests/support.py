@@ -1,4 +1,4 @@
-"""Shared by all tests here: settings, a directory for the database, and a strict comparison."""
+"""Shared by all tests here: settings, a directory for the database, and callbacks."""
 
 import math
 import os
@@ -11,6 +11,8 @@ from unittest.mock import Mock
 
 import psutil
 from hypothesis import Phase, settings
+
+from model.comparison import assert_same as assert_same  # noqa: PLC0414 - kept regression tests import it from here
 
 RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
 
@@ -102,24 +104,3 @@ def result_of(call: Callable[[], object], errors: type[Enum]) -> object:
 def count_descriptors(path: Path) -> int:
     """Return how often this process has the file open. Each connection to a database counts once."""
     return len([file for file in psutil.Process().open_files() if Path(file.path) == path.resolve()])
-
-
-def assert_same(actual: object, expected: object, name: str) -> None:
-    """Assert that two values are equal and have the same types (1 is not True). Name the first part that differs."""
-    if type(actual) is type(expected) and hasattr(expected, "_fields") and repr(actual) == repr(expected):
-        return  # a shortcut for rows, whose values come from SQLite
-    if isinstance(actual, dict) and isinstance(expected, dict) and actual.keys() == expected.keys():
-        for key in expected:
-            assert_same(actual[key], expected[key], f"{name}[{key!r}]")
-    elif isinstance(actual, tuple) and isinstance(expected, tuple) and len(actual) == len(expected):
-        fields = getattr(expected, "_fields", None)
-        for index in range(len(expected)):
-            part = f"{name}.{fields[index]}" if fields else f"{name}[{index}]"
-            assert_same(actual[index], expected[index], part)
-    elif isinstance(actual, tuple) and isinstance(expected, tuple):
-        raise AssertionError(f"{name} has a length of {len(actual)}, expected {len(expected)}")
-
-    if type(actual) is not type(expected) or actual != expected:
-        outcome = f"raises {actual.value}" if isinstance(actual, Enum) else f"is {actual!r}"  # see ``result_of``
-        wanted = expected.value if isinstance(expected, Enum) else repr(expected)
-        raise AssertionError(f"{name} {outcome}, expected {wanted}")

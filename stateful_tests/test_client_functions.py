@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 from chaos.targets import Client
 from model import client as model
 from model.calls import Call
+from model.comparison import assert_same
 from stateful_tests.call_log import CALL_LOG
-from stateful_tests.support import assert_same, examples, result_of
+from stateful_tests.support import examples, result_of
 
 # parse_line
 

@@ -11,9 +11,10 @@ from hypothesis import strategies as st
 
 from chaos.targets import Client
 from model import client as model
+from model.comparison import assert_same
 from model.operations import OPERATIONS
 from stateful_tests.network import FOREVER_S, TIMEOUT_S, run_session
-from stateful_tests.support import assert_same, count_descriptors, examples
+from stateful_tests.support import count_descriptors, examples
 
 TWO_EVENTS = b"EVENT 0 7\nEVENT 1 -2\n"
 

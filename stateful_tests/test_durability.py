@@ -14,19 +14,17 @@ from unittest import mock
 import pytest
 
 from chaos.targets import Client, Worker
-from model.arguments import History
 from model.calls import Call, predict
+from model.comparison import assert_same
 from stateful_tests.call_log import CALL_LOG
+from stateful_tests.coverage import each_change
+from stateful_tests.database import write_rows
 from stateful_tests.network import answers_to
-from stateful_tests.scenarios import BUSY_QUEUE, typical_call, write_rows
-from stateful_tests.support import Cancelled, assert_same
+from stateful_tests.support import Cancelled
 
-TYPICAL_CALLS = {
-    f"{target.name}.{operation.name}": (history.state, typical_call(operation, history))
-    for target, history in [(Worker, History(BUSY_QUEUE, now_ms=10)), (Client, History(Client.model.State()))]
-    for operation in target.operations
-    if operation.is_transaction
-}
+TRANSACTIONS = [
+    f"{target.name}.{each.name}" for target in (Worker, Client) for each in target.operations if each.is_transaction
+]
 ENQUEUE = Call("enqueue", "a", 5, 0, 20, 2)
 EVENT = Call("consume_line", b"EVENT 0 7\n")
 
@@ -93,15 +91,17 @@ def die_after_the_commit(program, disk, call):
         program.target.perform(program.module, con, call.real(), None)
 
 
-@pytest.mark.parametrize("operation", TYPICAL_CALLS)
+@pytest.mark.parametrize("operation", TRANSACTIONS)
 def test_a_change_survives_a_power_loss_once_the_call_has_returned(programs, disk, operation):
-    program = shipped(programs, operation.partition(".")[0])
-    state, call = TYPICAL_CALLS[operation]
-    program.target.open(program.module, disk.path).close()
-    write_rows(disk.path, state)
-    make(program, disk.path, call)
-    disk.lose_power()
-    assert_same(program.target.read_committed(disk.path), predict(state, call)[0], "after a power loss, rows")
+    target_name, _, name = operation.partition(".")
+    program = shipped(programs, target_name)
+    for scenario in each_change(type(program.target), name):
+        CALL_LOG.start_over()
+        program.target.open(program.module, disk.path).close()
+        write_rows(disk.path, scenario.state)
+        make(program, disk.path, scenario.call)
+        disk.lose_power()
+        assert_same(program.target.read_committed(disk.path), scenario.prediction.after, "after a power loss, rows")
 
 
 @pytest.mark.parametrize(("name", "call"), [("worker", ENQUEUE), ("client", EVENT)], ids=["worker", "client"])

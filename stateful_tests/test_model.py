@@ -1,10 +1,12 @@
 """The model check: within the bounds of ``model/checker.py``, no sequence of calls breaks a guarantee."""
 
+import gc
+
 import pytest
 
 from chaos.targets import Client, Worker
 from model import checker
-from stateful_tests.machine import Unchecked
+from stateful_tests.omissions import Unchecked, check_arguments_matter, check_declarations
 from stateful_tests.violations import check_calls
 
 SCOPES = {
@@ -14,9 +16,19 @@ SCOPES = {
 }
 
 
+@pytest.fixture(autouse=True)
+def _without_the_garbage_collector():
+    """A search keeps what it builds, and has no cycles. Looking for those would take a fifth of its time."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
 @pytest.mark.model_check
 @pytest.mark.parametrize(("target", "scope_for"), SCOPES.values(), ids=SCOPES)
 def test_guarantees(programs, request, target, scope_for):
+    if target is Worker:
+        check_declarations()
     scope = scope_for(request.config.getoption("widen", 0))
     result = checker.check(scope)
     if result.counterexample:
@@ -40,7 +52,12 @@ def test_each_operation_that_has_hooks_writes_within_the_bounds(target):
             if not idle:
                 return
     raise Unchecked(
-        f"in the model check, no call of {' or '.join(sorted(idle))} changes a row\n\n"
-        "  check the model of the operation, and give its arguments a `few` small values in model/arguments.py\n"
-        "  the bounds of the search are in model/checker.py"
+        f"in the model check, no call of {' or '.join(sorted(idle))} changes a row",
+        "check the model of the operation, and give its arguments a `few` small values in model/arguments.py",
+        "the bounds of the search are in model/checker.py",
     )
+
+
+@pytest.mark.model_check
+def test_the_model_of_the_worker_heeds_each_argument():
+    check_arguments_matter()

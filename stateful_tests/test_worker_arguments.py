@@ -16,10 +16,11 @@ from hypothesis import strategies as st
 from model import worker as model
 from model.arguments import ATTEMPTS, DURATIONS, History, Kind
 from model.calls import Call, predict
+from model.comparison import assert_same
 from model.operations import OPERATIONS, QUEUE
 from stateful_tests.call_log import CALL_LOG
 from stateful_tests.scenarios import typical_call
-from stateful_tests.support import assert_same, examples
+from stateful_tests.support import examples
 
 
 class Int(int):
@@ -51,6 +52,10 @@ IDENTIFIERS = Values(
     ["x", "azAZ09_-", "x" * 64],
     ["", "x" * 65, "x\n", " x", "x y", "x^", "x.", "x\0", *NOT_ASCII, Str("x"), b"x", 7, None],
 )
+JSON_VALUES = Values(
+    [None, True, 0, -1.5, 10**30, "", 'it\'s "x"\n\0\N{GREEK SMALL LETTER PI}', [], {}, {"a": [1, {"b": None}]}],
+    [b"x", {1}, math.nan, [math.inf], {"a": Decimal(1)}],
+)
 
 
 def values_for(allowed):
@@ -61,7 +66,7 @@ def values_for(allowed):
     if isinstance(allowed, tuple):
         word = allowed[0]
         return Values(list(allowed), [word.upper(), "done", "", word.encode(), [word], True, None])
-    return {Kind.IDENTIFIER: IDENTIFIERS, Kind.RATIO: RATIOS}[allowed]
+    return {Kind.IDENTIFIER: IDENTIFIERS, Kind.RATIO: RATIOS, Kind.JSON: JSON_VALUES}[allowed]
 
 
 def dicts(valid):

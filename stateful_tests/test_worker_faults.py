@@ -1,21 +1,22 @@
 """What a hook of ``worker.py`` may be and do, and what a call leaves behind if one of its statements fails."""
 
-import itertools
 import sqlite3
 from contextlib import suppress
 from functools import partial
 
 import pytest
 
-from model.arguments import History
+from chaos.targets import Worker
 from model.calls import Call, predict
+from model.comparison import assert_same
 from model.operations import OPERATIONS, QUEUE
+from stateful_tests.coverage import each_change
+from stateful_tests.database import Program, write_rows
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import BUSY_QUEUE, Program, typical_call, write_rows
-from stateful_tests.support import Bare, Cancelled, assert_same
+from stateful_tests.scenarios import BUSY_HISTORY, BUSY_QUEUE, typical_call
+from stateful_tests.support import Bare, Cancelled
 
-HISTORY = History(BUSY_QUEUE, now_ms=10)
-CALLS = {operation.name: typical_call(operation, HISTORY) for operation in QUEUE if operation.is_transaction}
+CALLS = {operation.name: typical_call(operation, BUSY_HISTORY) for operation in QUEUE if operation.is_transaction}
 WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
 
 
@@ -37,7 +38,7 @@ def test_the_typical_call_changes_the_state(operation):
 @pytest.mark.parametrize("operation", WITH_HOOKS)
 def test_any_callable_can_be_a_hook(database, operation):
     fault = Bare()
-    database.call(CALLS[operation], fault)
+    database.run(CALLS[operation], fault)
     assert fault.arguments == list(OPERATIONS[operation].hooks)
 
 
@@ -48,9 +49,9 @@ def test_a_hook_may_use_another_queue(programs, operation):
             other.check_call(other_call)
 
     after, expected = predict(BUSY_QUEUE, CALLS[operation])
-    for arguments in OPERATIONS[operation].variations(HISTORY, CALLS[operation].arguments):
+    for arguments in OPERATIONS[operation].variations(BUSY_HISTORY, CALLS[operation].arguments):
         with programs["worker"].database(BUSY_QUEUE) as database:
-            result = database.call(CALLS[operation], partial(fault, Call(operation, *arguments)))
+            result = database.run(CALLS[operation], partial(fault, Call(operation, *arguments)))
             assert_same(result, expected, f"{operation}()")
             database.check_rows(after)
 
@@ -62,7 +63,7 @@ def test_the_result_stands_if_another_process_changes_the_job_right_after_the_co
             write_rows(database.path, BUSY_QUEUE)
 
     _, expected = predict(BUSY_QUEUE, CALLS[operation])
-    assert_same(database.call(CALLS[operation], fault), expected, f"{operation}()")
+    assert_same(database.run(CALLS[operation], fault), expected, f"{operation}()")
     database.check_rows(BUSY_QUEUE)
 
 
@@ -74,27 +75,40 @@ def test_an_error_propagates_even_if_the_transaction_has_already_ended(database,
         raise OSError("the original error")
 
     with pytest.raises(OSError, match="the original error"):
-        database.call(CALLS[operation], fault)
+        database.run(CALLS[operation], fault)
     database.check_rows(BUSY_QUEUE)
 
 
 @pytest.mark.parametrize("error", [sqlite3.OperationalError, pytest.param(Cancelled, marks=pytest.mark.should)])
 @pytest.mark.parametrize("operation", CALLS)
 def test_a_call_is_atomic_and_ends_its_transaction_whichever_statement_fails(programs, operation, error):
-    target = programs["worker"].target
-    after, expected = predict(BUSY_QUEUE, CALLS[operation])
-    for position in itertools.count():
-        with (
-            failing_statement(target, error) as (worker, trap),
-            Program(target, worker).database(BUSY_QUEUE) as database,
-        ):
-            trap.position = position
-            allowed = (BUSY_QUEUE, after)
-            with suppress(error):
-                assert_same(database.call(CALLS[operation]), expected, f"{operation}()")
-                allowed = (after,)
-            trap.position = -1
-            assert not database.con.in_transaction, f"a transaction stays open if {trap.statement!r} fails"
-            assert database.committed() in allowed, f"the rows are wrong if {trap.statement!r} fails"
-        if trap.statement is None:
-            break
+    for scenario in each_change(Worker, operation):
+        check_failing_statements(programs["worker"].target, scenario, error)
+
+
+def check_failing_statements(target, scenario, error):
+    """A program may run a statement for each of a thousand rows. Then only some of those fail."""
+    count = run_with_failing_statement(target, scenario, error, position=-1)
+    for position in range(count):
+        if position < 8 or position == count // 2 or position >= count - 8 or count <= 100:
+            run_with_failing_statement(target, scenario, error, position)
+
+
+def run_with_failing_statement(target, scenario, error, position):
+    """Return how many statements the call has tried."""
+    predicted = scenario.prediction
+    with (
+        failing_statement(target, error) as (worker, trap),
+        Program(target, worker).database(scenario.state) as database,
+    ):
+        trap.position = position
+        allowed = (scenario.state, predicted.after)
+        with suppress(error):
+            assert_same(database.run(scenario.call), predicted.result, f"{scenario.call.operation}()")
+            allowed = (predicted.after,)
+        count = position - trap.position
+        trap.position = -1
+        assert not database.con.in_transaction, f"a transaction stays open if {trap.statement!r} fails"
+        is_right = database.committed() in allowed
+        assert is_right, f"the rows are wrong if {trap.statement!r} fails"
+    return count

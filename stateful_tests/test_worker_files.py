@@ -13,8 +13,8 @@ from model import worker as model
 from model.calls import Call
 from model.tables import row_types
 from stateful_tests.call_log import CALL_LOG
+from stateful_tests.database import write_rows
 from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import Database, write_rows
 from stateful_tests.support import Cancelled, Returning, count_descriptors
 
 SCHEMA = """
@@ -170,7 +170,7 @@ def test_a_failure_at_any_statement_of_the_opening_closes_the_connection(program
 
 
 @pytest.mark.parametrize("created_by_another_program", [False, True])
-def test_a_large_queue_matches_the_model(programs, worker, path, created_by_another_program):
+def test_a_large_queue_matches_the_model(programs, path, created_by_another_program):
     """Most of the jobs are done, out of time or not due. An index or a LIMIT must not change any result."""
     if created_by_another_program:
         create_as_another_program(path)
@@ -187,9 +187,7 @@ def test_a_large_queue_matches_the_model(programs, worker, path, created_by_anot
     jobs = tuple(job._replace(seq=seq, id=f"job{seq}") for seq, job in enumerate(kinds, start=1))
     audits = tuple(model.Audit(seq, "job1202", 0, 0, "why") for seq in range(1, 2000))
 
-    with closing(worker.open_queue(str(path))) as con:
-        write_rows(path, model.State(jobs, audits))
-        database = Database(programs["worker"], path, con)
+    with programs["worker"].database(model.State(jobs, audits), path) as database:
         for _ in range(3):
             database.check_call(Call("claim", "w", now_ms, 50))
         database.check_call(Call("claim", "w", now_ms + 1, 50))

@@ -158,7 +158,8 @@ def test_the_models_of_the_package_are_pure():
 
 
 def test_the_reference_models_are_pure():
-    assert top_level_imports_of((ROOT / "model").glob("*.py")) <= PURE_MODULES
+    """The manual's payload adds ``json``."""
+    assert top_level_imports_of((ROOT / "model").glob("*.py")) <= PURE_MODULES | {"bisect", "inspect", "json"}
 
 
 @pytest.mark.parametrize("directory", ["stateful_tests", "chaos"])

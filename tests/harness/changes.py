@@ -1,14 +1,70 @@
 """Changes that the owner of the lease queue might make. Each edits the copy of the project in the current directory."""
 
-from tests.harness.project import append, edit
+import re
+import sys
+import textwrap
+
+from tests.harness.project import ROOT, add_rule, append, edit, run
+
+HEARTBEAT_FILES = ["worker.py", "model/worker.py", "model/operations.py", "stateful_tests/test_worker.py"]
+FREES_THE_JOB = '"status", "owner", "lease_until"'
 
 
-def add_operation(name: str, arguments: str, code: str, model: str) -> None:
-    hooks = f'{{"after-{name}": ROLLED_BACK, "after-commit": COMMITTED}}' if "fault" in code else "{}"
+# What the manual says
+
+
+def blocks_in(page: str, heading: str) -> dict[str, str]:
+    """Return the code blocks of a section of the manual, by the file that the sentence before each names."""
+    section = (ROOT / page).read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0]
+    return dict(re.findall(r"`([\w/]+\.\w+)`:\n\n```\w+\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
+
+
+def add_heartbeat(*files: str) -> None:
+    """Follow the tutorial, as far as it concerns these files."""
+    blocks = blocks_in("docs/lease-queue.md", "Add an operation")
+    assert list(blocks) == HEARTBEAT_FILES
+    for name in files or blocks:
+        if name == "model/operations.py":
+            declare(blocks[name].strip())
+        elif name == "stateful_tests/test_worker.py":
+            add_rule(blocks[name])
+        else:
+            append(name, blocks[name])
+
+
+def follow(heading: str, *, except_for: str = "") -> None:
+    """Apply the diffs of a section of the manual."""
+    blocks = blocks_in("docs/changing-the-queue.md", heading)
+    assert blocks
+    blocks.pop(except_for, None)
+    for name, diff in blocks.items():
+        for hunk in diff.split("@@\n"):
+            lines = hunk.splitlines(keepends=True)
+            old = "".join(line[1:] for line in lines if not line.startswith("+"))
+            new = "".join(line[1:] for line in lines if not line.startswith("-"))
+            edit(name, old, new)
+
+
+def add_the_rule_that_the_harness_prints() -> None:
+    output = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py", "-k", "has_a_rule").stdout
+    (rule,) = re.findall(r"such as:\n\n((?:    .*\n)+)", output)
+    add_rule(textwrap.dedent(rule))
+
+
+# Further operations
+
+
+def declare(operation: str) -> None:
+    edit("model/operations.py", "\n)\n\nRECEIVER", f"\n    {operation},\n)\n\nRECEIVER")
+
+
+def add_operation(name: str, arguments: str, code: str, model: str, *, caller: str, writes: str = "") -> None:
+    hooks = f'{{"after-{name}": ROLLED_BACK, "after-commit": COMMITTED}}' if writes else "{}"
     append("worker.py", code)
     append("model/worker.py", model)
-    declaration = f"Operation(worker.{name}, [{arguments}], hooks={hooks})"
-    edit("model/operations.py", "\n)\n\nRECEIVER", f"\n    {declaration},\n)\n\nRECEIVER")
+    columns = f"({writes},)" if writes else "()"
+    declare(f"Operation(worker.{name}, [{arguments}], caller=Caller.{caller}, writes={columns}, hooks={hooks})")
+    add_the_rule_that_the_harness_prints()
 
 
 def add_release() -> None:
@@ -33,7 +89,7 @@ def release(state, ticket, now_ms):
             return _update(state, job._replace(status="pending", owner=None, lease_until=None)), True
     return state, False
 """
-    add_operation("release", "arg.TICKET, arg.NOW", code, model)
+    add_operation("release", "arg.TICKET, arg.NOW", code, model, caller="WORKER", writes=FREES_THE_JOB)
 
 
 def add_query() -> None:
@@ -46,7 +102,7 @@ def backlog(con, now_ms):
 def backlog(state, now_ms):
     return state, [job.id for job in state.jobs if job.status == "pending" and job.available_at <= now_ms]
 """
-    add_operation("backlog", "arg.NOW", code, model)
+    add_operation("backlog", "arg.NOW", code, model, caller="OPERATOR")
 
 
 def add_batches() -> None:
@@ -72,7 +128,8 @@ def finish_all(state, tickets, now_ms):
         count += bool(status)
     return state, count
 """
-    add_operation("finish_all", "arg.TICKET_LIST, arg.NOW", code, model)
+    writes = f'{FREES_THE_JOB}, "available_at"'
+    add_operation("finish_all", "arg.TICKET_LIST, arg.NOW", code, model, caller="WORKER", writes=writes)
     code = """
 def claim_two(con, owner, now_ms, lease_ms, fault=None):
     now = {"now_ms": _exact_int("now_ms", now_ms)}
@@ -99,7 +156,8 @@ def claim_two(state, owner, now_ms, lease_ms):
     state, second = claim(state, owner, now_ms, lease_ms)
     return state, [ticket for ticket in (first, second) if ticket]
 """
-    add_operation("claim_two", "arg.OWNER, arg.NOW, arg.LEASE", code, model)
+    writes = f'{FREES_THE_JOB}, "attempts", "token", "reason"'
+    add_operation("claim_two", "arg.OWNER, arg.NOW, arg.LEASE", code, model, caller="WORKER", writes=writes)
 
 
 def add_cancel() -> None:
@@ -124,7 +182,7 @@ def cancel(state, job_id):
             return _update(state, job._replace(status="dead", reason="canceled", owner=None, lease_until=None)), True
     return state, Error.VALUE_ERROR
 """
-    add_operation("cancel", "arg.JOB_ID", code, model)
+    add_operation("cancel", "arg.JOB_ID", code, model, caller="OPERATOR", writes=f'{FREES_THE_JOB}, "reason"')
 
 
 def add_purge() -> None:
@@ -144,7 +202,7 @@ def purge(state):
     kept = tuple(job for job in state.jobs if job.status != "done")
     return state._replace(jobs=kept), len(state.jobs) - len(kept)
 """
-    add_operation("purge", "", code, model)
+    add_operation("purge", "", code, model, caller="OPERATOR", writes='"jobs"')
 
 
 def remember_purged_tokens() -> None:
@@ -164,6 +222,7 @@ def remember_purged_tokens() -> None:
     edit(model, "token=0,", "token=max([row.token for row in state.purged if row.id == job_id], default=0),")
     rows = "tuple(Purged(0, job.id, job.token) for job in state.jobs if job not in kept)"
     edit(model, "jobs=kept", f"jobs=kept, purged=state.purged + {rows}")
+    edit("model/operations.py", 'writes=("jobs",), hooks', 'writes=("jobs", "purged"), hooks')
 
 
 PRIORITY = "priority INTEGER NOT NULL DEFAULT 0"
@@ -186,8 +245,13 @@ def add_priority() -> None:
     edit(model, "ttl_ms: int, max_attempts: int", "ttl_ms: int, max_attempts: int, priority: int = 0")
     edit(model, "qty=qty,", "qty=qty, priority=priority,")
     edit(model, "state.jobs:\n        is_due", "sorted(state.jobs, key=lambda job: -job.priority):\n        is_due")
-    append("model/arguments.py", 'PRIORITY = Argument("priority", range(10), one_of(0, 1))')
+    append("model/arguments.py", 'PRIORITY = Argument("priority", range(10), one_of(0, 1), sets=stored_in("priority"))')
     edit("model/operations.py", "arg.MAX_ATTEMPTS", "arg.MAX_ATTEMPTS, arg.PRIORITY")
+
+    machine = "stateful_tests/test_worker.py"
+    edit(machine, "max_attempts=BUDGETS)", "max_attempts=BUDGETS, priority=st.sampled_from([0, 1]))")
+    edit(machine, "ttl_ms, max_attempts):", "ttl_ms, max_attempts, priority):")
+    edit(machine, "ttl_ms, max_attempts))", "ttl_ms, max_attempts, priority))")
 
 
 def migrate_to_priority() -> None:

@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,11 @@ def edit(name: str, old: str, new: str) -> None:
 
 def append(name: str, text: str) -> None:
     Path(name).write_text(f"{Path(name).read_text()}\n\n{text}")
+
+
+def add_rule(code: str, program: str = "worker") -> None:
+    heading = "    # Faults, and shortcuts"
+    edit(f"stateful_tests/test_{program}.py", heading, f"{textwrap.indent(code.strip(), '    ')}\n\n{heading}")
 
 
 def run(*command: str) -> Process:

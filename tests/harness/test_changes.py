@@ -2,12 +2,13 @@
 
 import re
 import sys
+import textwrap
 from pathlib import Path
 
 import pytest
 
 from tests.harness import changes
-from tests.harness.project import copy_the_engine, edit, gate, paste, run, work_in_a_copy
+from tests.harness.project import copy_the_engine, edit, gate, harness, paste, run, work_in_a_copy
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -111,4 +112,94 @@ def test_a_new_column_must_be_added_to_existing_files_and_is_then_checked():
     changes.migrate_to_priority()
     assert whole_gate().returncode == 0
     edit("worker.py", "priority DESC", "priority")
-    assert "claim()['id'] is " in some_tests("stateful_tests/test_worker.py").stdout
+    assert 'claim()["id"] is ' in some_tests("stateful_tests/test_worker.py").stdout
+
+
+# The changes that the manual describes
+
+
+@pytest.mark.parametrize("heading", ["A payload", "A longer deadline"])
+def test_the_whole_gate_passes_after_a_change_by_the_manual(heading):
+    changes.follow(heading)
+    assert whole_gate().returncode == 0
+
+
+def test_the_whole_gate_passes_with_a_heartbeat_a_payload_and_a_longer_deadline():
+    changes.add_heartbeat()
+    changes.follow("A payload")
+    changes.follow("A longer deadline")
+    assert whole_gate().returncode == 0
+
+
+def test_a_payload_that_is_not_validated_may_be_a_dict_in_the_engine():
+    changes.follow("A payload")
+    edit("model/arguments.py", '"payload", Kind.JSON', '"payload", None')
+    assert gate("worker.py", "-k", "replay or kill[enqueue]", "--effort", "0.1").returncode == 0
+
+
+def test_a_payload_with_quotes_is_reported_and_kept_as_a_test():
+    changes.follow("A payload")
+    edit("model/arguments.py", '{"to": "x"}', r"""{"to": "it's \"x\""}""")
+    edit("worker.py", "allow_nan=False)", """allow_nan=False).replace("'", "")""")
+    red = some_tests("stateful_tests/test_transactions.py", "-k", "matches_the_model and enqueue")
+    assert r"""payload={"to": 'it\'s "x"'})""" in red.stdout
+    paste(red.stdout, "keep as a regression test")
+    assert some_tests("stateful_tests/regressions").returncode == 1
+    assert run(sys.executable, "-m", "ruff", "check", "stateful_tests/regressions").returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "guarantee"),
+    [
+        ("status=status, available_at", 'status=status, payload="null", available_at', "its operation declares"),
+        ("        payload=as_json(payload),\n", "", "stores the values"),
+        ("(job.qty, job.payload) == (qty, as_json(payload))", "job.qty == qty", "true of the rows"),
+        ("min(ticket.lease_until + lease_ms, job.deadline)", "job.deadline", "stores the values"),
+        ("extended = job._replace(", "extended = job._replace(attempts=job.attempts - 1, ", "one attempt"),
+    ],
+    ids=["finish erases it", "it is not stored", "another is dropped", "lease_ms is ignored", "a heartbeat refunds"],
+)
+def test_a_design_mistake_in_a_payload_or_a_heartbeat_breaks_a_guarantee(old, new, guarantee):
+    changes.follow("A payload")
+    changes.add_heartbeat()
+    edit("model/worker.py", old, new)
+    output = some_tests("stateful_tests/test_model.py", "-k", "several").stdout
+    assert re.search(f"breaks the guarantee that .*{guarantee}", output)
+
+
+def test_the_reproducers_of_a_contract_reach_their_bug():
+    changes.follow("A longer deadline", except_for="docs/contracts/worker.md")
+    red = gate("worker.py", "-k", "ranges")
+    assert red.returncode == 1
+    assert "60001" in red.stdout
+    assert "did not show the bug" not in red.stdout
+
+
+# What is left out gets a message
+
+
+def test_each_missing_line_of_an_operation_is_printed():
+    changes.add_heartbeat("worker.py", "model/worker.py")
+    changes.declare("Operation(worker.heartbeat, [arg.TICKET, arg.NOW, arg.LEASE], needs=('leased',))")
+    output = harness("--worker", "worker.py").stdout
+    assert "error: heartbeat does not declare who calls it, and what it may write" in output
+    assert "stopped: the model or its declaration is wrong" in output
+    lines = re.search(r"    caller=Caller.WORKER,.*\n    writes=\(\"lease_until\",\),\n", output)[0]
+
+    edit("model/operations.py", "needs=('leased',)", f"needs=('leased',),\n{lines}")
+    output = some_tests("stateful_tests/test_worker.py", "-k", "has_a_rule").stdout
+    rule = changes.blocks_in("docs/lease-queue.md", "Add an operation")["stateful_tests/test_worker.py"]
+    assert "no rule calls heartbeat" in output
+    assert textwrap.indent(rule, "    ") in output
+
+
+@pytest.mark.parametrize(
+    ("file", "message"),
+    [
+        ("model/operations.py", "nothing checks the parameter payload of enqueue in model/worker.py"),
+        ("stateful_tests/test_worker.py", "the rule for enqueue leaves out payload"),
+    ],
+)
+def test_a_parameter_that_a_file_leaves_out_is_named(file, message):
+    changes.follow("A payload", except_for=file)
+    assert message in some_tests("stateful_tests", "-k", "has_a_rule or several").stdout

@@ -101,7 +101,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             AFTER_AUDIT,
             f"{COMMIT_AND_CONTINUE}; {AFTER_AUDIT}",
             ["SIGKILL redrive at after-audit", "SIGKILL redrive at after-redrive"],
-            "wrong row in redrives",
+            "rows.redrives has a length of ",
             id="half of a change survives",
         ),
         pytest.param(
@@ -109,7 +109,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             AFTER_FINISH,
             f'{AFTER_FINISH}; _reach(fault, "after-commit")',
             ["SIGKILL finish at after-commit"],
-            "wrong row in jobs",
+            "rows.jobs[",
             id="after-commit comes before the commit",
         ),
         pytest.param(
@@ -117,7 +117,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             AFTER_CLAIM,
             "pass",
             ["SIGKILL claim at after-claim"],
-            "the after-claim hook was never called: the call returned {",
+            "the after-claim hook was never called: the call returns {",
             id="a hook is missing",
         ),
         pytest.param(
@@ -125,7 +125,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             AFTER_FINISH,
             'lock = _directory_of(con) + b"lock"; os.mkdir(lock); ' + AFTER_FINISH + "; os.rmdir(lock)",
             ["SIGKILL finish at after-finish"],
-            "finish raised FileExistsError(",
+            "finish() raises FileExistsError(",
             id="a stale lock stops the next process",
         ),
         pytest.param(
@@ -133,7 +133,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             "seq, job_id, qty, token, attempts, deadline = row",
             f"seq, job_id, qty, token, attempts, deadline = row; {COMMIT_AND_CONTINUE}",
             ["two processes claim concurrently"],
-            "'owner': 'bob', 'qty': 7, 'token': 1}, expected None",
+            '"owner": "bob", "token": 1, "attempt": 1, "lease_until": 1000}, expected None',
             id="the lock is released between select and update",
         ),
         pytest.param(
@@ -141,7 +141,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             SEND,
             f'finish(con, ticket, "ok", first_ms); {SEND}',
             ["SIGKILL leaves a hot journal", "a worker dies after sending"],
-            "status='done'",
+            'status="done"',
             id="a job is done before it is sent",
         ),
         pytest.param(
@@ -157,15 +157,23 @@ def test_alternative_solutions_pass_every_row(worker, client):
             'send({"id": ticket["id"],',
             'send({"id": ticket["id"] + str(ticket["token"]),',
             ["a worker dies after sending"],
-            "the receiver recorded {'snack1': 7, 'snack2': 7}, expected {'snack': 7}",
+            'the receiver applied [{"id": "snack1", "qty": 7}, {"id": "snack2", "qty": 7}], expected [{"id": "snack", ',
             id="a job has two effects",
+        ),
+        pytest.param(
+            "worker",
+            '"qty": ticket["qty"]})',
+            '"qty": ticket["qty"] * ticket["attempt"]})',
+            ["a worker dies after sending"],
+            'the receiver applied [{"id": "snack", "qty": 7}, {"id": "snack", "qty": 14}], expected ',
+            id="a job is sent again with another quantity",
         ),
         pytest.param(
             "client",
             AFTER_TOTAL,
             f"{COMMIT_AND_CONTINUE}; {AFTER_TOTAL}",
             ["SIGKILL apply_event at after-total", "SIGKILL consume_line at after-total"],
-            "wrong row in checkpoint",
+            "rows.checkpoint[0].total is ",
             id="the total is committed without the cursor",
         ),
         pytest.param(

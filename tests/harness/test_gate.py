@@ -7,13 +7,15 @@ import shutil
 import signal
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
 
 import psutil
 import pytest
 
 from tests.gate.techniques.support import needs_strace
-from tests.harness.project import ROOT, append, edit, gate, harness, paste, run, work_in_a_copy
+from tests.harness.changes import HEARTBEAT_FILES, add_heartbeat
+from tests.harness.project import ROOT, add_rule, append, edit, gate, harness, paste, run, work_in_a_copy
 from tests.waiting import eventually
 
 LOST_PLACE = ("ORDER BY seq LIMIT", "ORDER BY attempts > 1, seq LIMIT")
@@ -21,7 +23,7 @@ NO_SYNC = ("    if directory:\n        _sync_directory(directory)\n", "")
 EARLY_COMMIT = ('_reach(fault, "after-total")', 'con.executescript("BEGIN"); _reach(fault, "after-total")')
 EARLY_AUDIT = ('_reach(fault, "after-audit")', 'con.executescript("BEGIN IMMEDIATE"); _reach(fault, "after-audit")')
 
-HEARTBEAT_FILES = ["worker.py", "model/worker.py", "model/operations.py", "stateful_tests/situations.py"]
+UP_TO_THE_DEADLINE = "lambda c: c.job.lease_until != c.new.lease_until == c.job.deadline"
 BROKEN_HEARTBEATS = [
     (
         "_row(con, _HELD, held)\n        if row is None or",
@@ -32,7 +34,7 @@ BROKEN_HEARTBEATS = [
     (
         "    def extend() -> dict[str, Any] | None:\n        row = _row(con, _HELD, held)\n",
         "    row = _row(con, _HELD, held)\n\n    def extend():\n",
-        "as_if_one_came_first[worker.heartbeat]",
+        "within_one_begin_immediate[worker.heartbeat]",
     ),
 ]
 """One extends an expired lease, one accepts a duration of 0, and one checks the ticket before it takes the lock."""
@@ -147,18 +149,6 @@ def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
     assert run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions").returncode == 0
 
 
-def add_heartbeat(*files):
-    """Follow the manual, as far as it concerns these files."""
-    section = (ROOT / "docs/lease-queue.md").read_text().partition("## Add an operation")[2].partition("\n## ")[0]
-    blocks = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
-    assert list(blocks) == HEARTBEAT_FILES
-    for name in files:
-        if name == "model/operations.py":
-            edit(name, "\n)\n\nRECEIVER", f"\n{blocks[name].strip()},\n)\n\nRECEIVER")
-        else:
-            append(name, blocks[name])
-
-
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_an_operation_is_added_as_the_manual_says():
@@ -180,7 +170,7 @@ def test_an_operation_is_added_as_the_manual_says():
 
 @pytest.mark.slow
 def test_a_design_bug_is_reported_as_the_manual_shows():
-    add_heartbeat(*HEARTBEAT_FILES)
+    add_heartbeat()
     by_owner = '"SELECT lease_until, deadline FROM jobs WHERE id = :id AND owner = :owner AND :now_ms < lease_until"'
     edit("worker.py", "_HELD, held)\n        if row is None or", f"{by_owner}, held)\n        if row is None or")
     edit("worker.py", 'min(ticket["lease_until"] +', "min(row[0] +")
@@ -195,7 +185,8 @@ def test_a_design_bug_is_reported_as_the_manual_shows():
 
 @pytest.mark.slow
 def test_an_operation_that_can_never_succeed_fails_with_a_message():
-    add_heartbeat(*HEARTBEAT_FILES)
+    add_heartbeat()
+    append("stateful_tests/situations.py", f'SITUATIONS["heartbeat"] = {{"up to the deadline": {UP_TO_THE_DEADLINE}}}')
     edit("model/worker.py", "now_ms < ticket.lease_until < job.deadline", "False")
     edit("worker.py", 'if row is None or ticket["lease_until"] >= row[1]:', "if True:")
     assert "no call of heartbeat has changed the state" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
@@ -214,13 +205,16 @@ def test_a_situation_of_an_unknown_operation_is_an_error():
 
 
 @pytest.mark.slow
-def test_an_operation_may_have_the_name_of_a_rule():
+def test_an_operation_may_have_the_name_of_a_method_of_its_machine():
     """The program is wrong only after three events, so no prefix shows the bug."""
-    append("model/client.py", "def kill(state): return state, len(state.ledger)")
-    append("model/operations.py", 'RECEIVER += (Operation(client.kill, []),)\nOPERATIONS["kill"] = RECEIVER[-1]')
-    append("client.py", 'def kill(con): return min(2, con.execute("SELECT count(*) FROM ledger").fetchone()[0])')
-    process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py")
-    assert "kill() is 2, expected 3" in process.stdout
+    append("model/client.py", "def seq(state): return state, len(state.ledger)")
+    append("model/operations.py", 'RECEIVER += (Operation(client.seq, []),)\nOPERATIONS["seq"] = RECEIVER[-1]')
+    append("client.py", 'def seq(con): return min(2, con.execute("SELECT count(*) FROM ledger").fetchone()[0])')
+    command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py"]
+    rule = '@rule()\ndef call_seq(self):\n    self.both(Call("seq"))'
+    assert textwrap.indent(rule, "    ") in run(*command).stdout
+    add_rule(rule, "client")
+    assert "seq() is 2, expected 3" in run(*command).stdout
 
 
 @pytest.mark.slow

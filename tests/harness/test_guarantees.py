@@ -13,25 +13,33 @@ from fencepost.gate.exercises.worker_model import Queue
 from fencepost.model.explore import InvariantViolated, StateSpace
 from model import arguments as arg
 from model import checker, client, diagram, worker
-from model.calls import Call, Transition
+from model.calls import Call
 from model.guarantees import QUEUE_GUARANTEES, RECEIVER_GUARANTEES, find_breach
-from model.operations import OPERATIONS, QUEUE, Operation
-from stateful_tests.machine import run_machine
-from stateful_tests.test_worker import LeaseQueueMachine
+from model.operations import OPERATIONS, QUEUE, Caller, Operation
+from model.transitions import Transition
+from stateful_tests import test_worker
+from stateful_tests.database import Program
+from stateful_tests.machine import Tally
 from stateful_tests.violations import Violation, check_calls
 
 FREE = {"owner": None, "lease_until": None}
 HOOKS = {"after-commit": True}
+ANYTHING = (*worker.Job._fields, *worker.State._fields)
 
 
-def updating(arguments, condition, change):
+def declared(model, arguments, caller=Caller.WORKER, **others):
+    """Return an operation that may write anything, so that the other guarantees must find its mistakes."""
+    return Operation(model, arguments, caller=caller, writes=ANYTHING, **others)
+
+
+def updating(arguments, condition, change, caller=Caller.WORKER):
     """Return an operation that changes each job that meets the condition. A change to None removes the job."""
 
     def added(state, *values):
         jobs = [change(job) if condition(job, *values) else job for job in state.jobs]
         return state._replace(jobs=tuple(filter(None, jobs))), True
 
-    return Operation(added, arguments)
+    return declared(added, arguments, caller)
 
 
 def holds(job, ticket, now_ms):
@@ -51,7 +59,7 @@ def by_holder(change):
 
 
 def by_operator(status, change):
-    return updating([arg.JOB_ID], lambda job, job_id: (job.id, job.status) == (job_id, status), change)
+    return updating([arg.JOB_ID], lambda job, job_id: (job.id, job.status) == (job_id, status), change, Caller.OPERATOR)
 
 
 def release_that_compares(*fields):
@@ -94,7 +102,7 @@ def sweeper(change, count=len):
         jobs = tuple(change(job) if job in expired else job for job in state.jobs)
         return state._replace(jobs=jobs), count(expired)
 
-    return Operation(added, [arg.NOW], hooks=HOOKS)
+    return declared(added, [arg.NOW], Caller.OPERATOR, hooks=HOOKS)
 
 
 def batch(answer=lambda results: results, forge=lambda _state, ticket: ticket):
@@ -107,7 +115,7 @@ def batch(answer=lambda results: results, forge=lambda _state, ticket: ticket):
             results.append(status)
         return state, answer(results)
 
-    return Operation(added, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS)
+    return declared(added, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS)
 
 
 def all_or_nothing(state, tickets, now_ms):
@@ -125,7 +133,7 @@ def claim_of_two(answer=lambda tickets: tickets):
         state, second = worker.claim(state, owner, now_ms, lease_ms)
         return state, answer([ticket for ticket in (first, second) if ticket])
 
-    return Operation(added, [arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
+    return declared(added, [arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
 
 
 def claim_by_id(prepare=lambda job: job):
@@ -136,7 +144,7 @@ def claim_by_id(prepare=lambda job: job):
                 return worker._update(state, after.jobs[0]), ticket
         return state, None
 
-    return Operation(added, [arg.JOB_ID, arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
+    return declared(added, [arg.JOB_ID, arg.OWNER, arg.NOW, arg.LEASE], hooks=HOOKS)
 
 
 def heartbeat(is_needed, answer):
@@ -149,7 +157,7 @@ def heartbeat(is_needed, answer):
                 return worker._update(state, extended), answer(extended)
         return state, None
 
-    return Operation(added, [arg.TICKET, arg.NOW, arg.LEASE], hooks=HOOKS)
+    return declared(added, [arg.TICKET, arg.NOW, arg.LEASE], hooks=HOOKS)
 
 
 def enqueue_later(state, job_id, qty, now_ms, ttl_ms, delay_ms):
@@ -199,13 +207,32 @@ WRONG_QUEUES = {
     "an endless heartbeat": (by_holder(lambda job: job._replace(lease_until=job.lease_until + 2)), "deadline", 3),
     "a release costs an attempt": (by_holder(lambda job: released(job, attempts=job.attempts + 1)), "budget", 3),
     "a release resets the attempts": (by_holder(lambda job: released(job, attempts=0)), "budget", 4),
+    "a release returns its attempt, and does not declare that": (
+        replace(by_holder(lambda job: released(job, attempts=job.attempts - 1)), writes=("status", *FREE)),
+        "budget",
+        3,
+    ),
+    "a release sets a reason, and does not declare that": (
+        replace(by_holder(lambda job: released(job, reason="retry")), writes=("status", *FREE)),
+        "its operation declares",
+        3,
+    ),
+    "a heartbeat ignores its duration": (
+        updating(
+            [arg.TICKET, arg.NOW, arg.LEASE._replace(name="seconds")],
+            lambda job, ticket, now_ms, _duration: holds(job, ticket, now_ms),
+            lambda job: job._replace(lease_until=job.deadline),
+        ),
+        "stores the values",
+        3,
+    ),
     "a claim is free": (altered("claim", with_no_attempt), "budget", 2),
     "a job is skipped": (by_operator("pending", lambda job: job._replace(status="done")), "only the holder", 2),
     "a job is run again": (by_operator("done", released), "done never changes", 3),
     "a pending job is deleted": (by_operator("pending", lambda _job: None), "stays in the queue", 2),
     "a quantity changes": (by_operator("pending", lambda job: job._replace(qty=6)), "its quantity", 2),
     "a redrive without a trace": (altered("redrive", without_audit), "audited", 3),
-    "the audit is erased": (Operation(forget_audits, []), "audited", 4),
+    "the audit is erased": (declared(forget_audits, [], Caller.OPERATOR), "audited", 4),
     "a claim that finds nothing rolls back": (
         altered("claim", lambda before, after, ticket: (after if ticket else before, ticket)),
         "can still end",
@@ -253,7 +280,9 @@ RIGHT_QUEUES = {
     "a cancel": by_operator("leased", given_up),
     "a cancel that uses up a token": by_operator("leased", lambda job: given_up(job)._replace(token=job.token + 1)),
     "a later deadline": by_operator("leased", lambda job: job._replace(deadline=job.deadline + 1)),
-    "a sweeper": updating([arg.NOW], lambda job, now_ms: job.lease_until and job.lease_until <= now_ms, released),
+    "a sweeper": updating(
+        [arg.NOW], lambda job, now_ms: job.lease_until and job.lease_until <= now_ms, released, Caller.OPERATOR
+    ),
     "a sweeper with a backoff": sweeper(lambda job: released(job, available_at=job.lease_until + 1)),
     "a sweeper that gives up after the last attempt": sweeper(
         lambda job: released(job) if job.attempts < job.max_attempts else given_up(job, "exhausted")
@@ -269,8 +298,10 @@ RIGHT_QUEUES = {
     "a claim of two": claim_of_two(),
     "a batch with a result for each ticket": batch(),
     "a batch with a count": batch(lambda results: results.count("done")),
-    "a batch that is refused as a whole": Operation(all_or_nothing, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS),
-    "a delayed job": Operation(enqueue_later, [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.DELAY]),
+    "a batch that is refused as a whole": declared(all_or_nothing, [arg.TICKET_LIST, arg.NOW], hooks=HOOKS),
+    "a delayed job": declared(
+        enqueue_later, [arg.NEW_ID, arg.QTY, arg.NOW, arg.TTL, arg.DELAY], Caller.PRODUCER, duplicate=(arg.QTY,)
+    ),
 }
 
 # Mistakes in the text of model/worker.py, each with words of the guarantee that it breaks.
@@ -282,7 +313,7 @@ MISTAKES = [
     ("False if job.qty == qty else Error.CONFLICT", "False", "true of the rows"),
     ("False if job.qty == qty else Error.CONFLICT", "Error.CONFLICT", "true of the rows"),
     ("return state, (False if", "return _update(state, job._replace(deadline=9)), (False if", "its deadline, its"),
-    ("        qty=qty,", "        qty=1,", "true of the rows"),
+    ("        qty=qty,", "        qty=1,", "stores the values"),
     ("max_attempts=max_attempts,", "max_attempts=3,", "stores the values"),
     ("        available_at=now_ms,\n", "        available_at=now_ms + 1,\n", "stores the values"),
     ("        deadline=now_ms + ttl_ms,", "        deadline=now_ms + ttl_ms - 1,", "stores the values"),
@@ -314,6 +345,8 @@ MISTAKES = [
     ("ticket == ticket_of(job) and", "ticket == ticket_of(job) and job.seq == 1 and", "is not refused"),
     ("now_ms < min(ticket.lease_until,", "now_ms < min(ticket.lease_until - 1,", "is not refused"),
     ("status=status, available_at", "status=status, max_attempts=3, available_at", "its deadline, its budget"),
+    ("status=status, avail", 'status=status, attempts=job.attempts - (status == "pending"), avail', "one attempt"),
+    ("retry_delay(ticket.attempt, RETRY_BASE_MS, RETRY_CAP_MS, jitter)", "0", "stores the values"),
     ('status="pending", attempts=0, avail', 'status="pending", avail', "one attempt"),
     ('status="pending", attempts=0, avail', 'status="pending", attempts=0, max_attempts=3, avail', "its budget"),
     ("now_ms, deadline=now_ms + ttl_ms, reason", "now_ms, reason", "stores the values"),
@@ -400,7 +433,7 @@ def test_the_report_says_so_if_only_the_model_is_wrong(monkeypatch):
 def test_the_state_machine_checks_the_guarantees(monkeypatch):
     monkeypatch.setitem(QUEUE_GUARANTEES, "nothing is written", lambda step: ["writes"] * step.changes_state)
     with pytest.raises(Violation, match=r"enqueue\(\) breaks the guarantee that nothing is written"):
-        run_machine(LeaseQueueMachine, Worker.shipped().load())
+        test_worker.TestLeaseQueue().run_machine(Program.load(Worker.shipped()), Tally())
 
 
 def test_the_engine_checks_the_guarantees(monkeypatch):

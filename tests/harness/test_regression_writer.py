@@ -1,21 +1,24 @@
 """A mismatch has few calls, and is written as a test that fails on the bug, passes after the fix, and passes ruff."""
 
+import ast
 import runpy
 import subprocess
 import sys
-from contextlib import closing
+from pathlib import Path
 from random import Random
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from chaos.targets import PROJECT_ROOT, Client, Worker
 from model import worker as model
-from model.arguments import History
-from model.calls import REOPEN, Call, Transition
-from stateful_tests.comparison import Comparison, Mismatch, compare
-from stateful_tests.machine import run_prefixes
+from model.calls import REOPEN, Call, literal
+from model.comparison import Model
+from stateful_tests import test_worker
+from stateful_tests.database import Program
 from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.transcript import Transcript
+from stateful_tests.violations import Counterexample, check_calls
 from tests.mutation.corpus import find_implementation
 
 ENQUEUE = Call("enqueue", "a", 5, 0, 9, 2)
@@ -25,41 +28,37 @@ DEAD = model.State((model.Job(1, "a", 5, "dead", 1, 1, 1, 0, 9, reason="permanen
 
 
 def load_mutant(target, name, directory):
-    return target(find_implementation(target.name, name).write_to(directory)).load()
+    return Program.load(target(find_implementation(target.name, name).write_to(directory)))
 
 
-def mismatch_in(target, module, calls, state=None):
-    with pytest.raises(Mismatch) as raised:
-        compare(target, module, state or target.model.State(), calls)
-    return raised.value.transcript
-
-
-def run_test_in(file, module, database):
+def run_test_in(file, *fixtures):
     (test,) = [value for name, value in runpy.run_path(str(file)).items() if name.startswith("test_")]
-    test(module, database)
+    test(*fixtures)
 
 
-def check_with_ruff(*files):
+def check_with_ruff(file):
+    """Check a file as if it had been kept."""
     for command in (["check"], ["format", "--diff"]):
-        arguments = [sys.executable, "-m", "ruff", *command, "--no-cache", "--config", "pyproject.toml", *files]
-        subprocess.run(arguments, cwd=PROJECT_ROOT, check=True)  # noqa: S603 - our own command
+        name = f"--stdin-filename=stateful_tests/regressions/{file.name}"
+        arguments = [sys.executable, "-m", "ruff", *command, "--no-cache", name]
+        subprocess.run(arguments, cwd=PROJECT_ROOT, input=file.read_bytes(), check=True)  # noqa: S603 - our own command
 
 
 def test_only_the_calls_that_matter_are_shown(tmp_path):
     mutant = load_mutant(Worker, "a lease is over one ms late", tmp_path)
-    with pytest.raises(Mismatch) as raised:
-        run_prefixes(Worker, mutant)
+    with pytest.raises(Counterexample) as raised:
+        test_worker.TestLeaseQueue().run_prefixes(mutant)
     ticket = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
     assert str(raised.value).splitlines() == [
-        "finish() is 'pending', expected False",
+        'finish() is "pending", expected False',
         "",
         "    con = open_queue(path)",
-        '    enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)',
-        '    claim(con, "v", now_ms=0, lease_ms=5)',
-        f'    finish(con, {ticket}, "retry", now_ms=5, delay_ms=0)',
+        '    enqueue(con, {"id": "a", "qty": 5}, now_ms=0, ttl_ms=20, max_attempts=2)  # returns True',
+        f'    claim(con, "v", now_ms=0, lease_ms=5)  # returns {ticket}',
+        f'    finish(con, {ticket}, "retry", now_ms=5, delay_ms=0)  # returns "pending"',
         "",
-        "  the model expects: Job(seq=1, id='a', status='leased', available_at=0, owner='v', lease_until=5, reason=None, ...)",  # noqa: E501
-        "  SQLite has:        Job(seq=1, id='a', status='pending', available_at=5, owner=None, lease_until=None, reason='retry', ...)",  # noqa: E501
+        '  the model expects: Job(seq=1, id="a", status="leased", available_at=0, owner="v", lease_until=5, reason=None, ...)',  # noqa: E501
+        '  SQLite has:        Job(seq=1, id="a", status="pending", available_at=5, owner=None, lease_until=None, reason="retry", ...)',  # noqa: E501
     ]
 
 
@@ -91,34 +90,58 @@ def test_only_the_calls_that_matter_are_shown(tmp_path):
 )
 def test_the_test_fails_on_the_bug_and_passes_after_the_fix(tmp_path, target, name, calls, state):
     mutant = load_mutant(target, name, tmp_path)
-    file = write_regression_test(mismatch_in(target, mutant, calls, state), tmp_path)
-    run_test_in(file, target.shipped().load(), tmp_path / "fixed.db")
-    with pytest.raises((Exception, pytest.fail.Exception)):
-        run_test_in(file, mutant, tmp_path / "broken.db")
+    with pytest.raises(Counterexample) as raised:
+        check_calls(target, mutant.module, calls, state)
+    file = write_regression_test(raised.value, tmp_path)
+    run_test_in(file, target.shipped().load())
+    with pytest.raises(Counterexample) as again:
+        run_test_in(file, mutant.module)
+    assert str(again.value) == str(raised.value)
     check_with_ruff(file)
 
 
-def random_call(target, history, random):
-    operation = random.choice([each for each in target.operations if each.is_worth_trying(history)])
-    call = Call.pick(operation, history, random.choice)
-    return random.choice([call, call, call, REOPEN, *map(call.with_kill, operation.hooks)])
+def random_calls(target, length, random):
+    sequence = Model(target.model.State())
+    for _ in range(length):
+        operation = random.choice([each for each in target.operations if each.is_worth_trying(sequence.history)])
+        call = Call.pick(operation, sequence.history, random.choice)
+        sequence.run(random.choice([call, call, call, REOPEN, *map(call.with_kill, operation.hooks)]))
+    return sequence.calls
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize("target", [Worker, Client])
 def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
     random = Random(0)
-    module = target.shipped().load()
     files = []
     for length in range(16):
-        with closing(Comparison(target, module, target.model.State())) as run:
-            history = History(run.state)
-            for _ in range(length):
-                history = Transition(history, run.check(random_call(target, history, random)).call).next_history()
-        transcript = Transcript(target, run.initial_state, run.steps, "", run.state, None)
-        files.append(write_regression_test(transcript, tmp_path))
-        run_test_in(files[-1], module, tmp_path / f"{length}.db")
+        failure = Counterexample("", target.shipped(), random_calls(target, length, random))
+        files.append(write_regression_test(failure, tmp_path))
+        run_test_in(files[-1], target.shipped().load())
+        check_with_ruff(files[-1])
     assert len(set(files)) == len(files)
-    for helper in ("kill_at(", "run_sql(" if target is Worker else "answers_to("):
-        assert any(helper in file.read_text() for file in files)
-    check_with_ruff(*files)
+    for text in ("killed_at=", "REOPEN,", '"edit"' if target is Worker else '"receive"'):
+        assert any(text in file.read_text() for file in files)
+
+
+@pytest.mark.essential
+@pytest.mark.integration
+@pytest.mark.parametrize("file", sorted(Path(__file__).with_name("kept").glob("*.py")), ids=lambda file: file.stem)
+def test_a_test_that_an_earlier_release_has_written_still_passes(tmp_path, file):
+    module = (Worker if "worker" in file.name else Client).shipped().load()
+    run_test_in(file, module, *([] if "guarantee" in file.name else [tmp_path / "data.db"]))
+
+
+SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False)
+TEXTS = st.text("'\"\\a\n") | st.text()
+
+
+@given(
+    st.recursive(
+        SCALARS | TEXTS | TEXTS.map(str.encode),
+        lambda items: st.lists(items) | st.lists(items).map(tuple) | st.dictionaries(TEXTS, items),
+        max_leaves=5,
+    )
+)
+def test_a_literal_is_the_source_of_its_value(value):
+    assert repr(ast.literal_eval(literal(value))) == repr(value)

@@ -1,10 +1,11 @@
 """Whatever fails in the harness, the report has a sentence, the calls, and what was expected."""
 
+import re
 import sys
 
 import pytest
 
-from tests.harness.project import edit, harness, run, work_in_a_copy
+from tests.harness.project import edit, harness, paste, run, work_in_a_copy
 
 pytestmark = pytest.mark.slow
 
@@ -41,7 +42,7 @@ def report_of(keyword):
                 "claim() calls the hooks ['after-claim', 'log', 'after-commit'], ",
                 "expected ['after-claim', 'after-commit']",
                 "    # the file has Job(seq=1, id='a', ",
-                "    claim(con, 'v', ",
+                '    claim(con, "v", ',
                 "model/operations.py declares the hooks",
             ],
             id="an undeclared hook",
@@ -52,8 +53,8 @@ def report_of(keyword):
             "the_defaults",
             [
                 "it is not true that the defaults are three attempts",
-                "    enqueue(con, {'id': 'a', 'qty': 5}, 10, 60000)  # returns True",
-                "  got (4, 'pending', 1009), expected (3, 'pending', 1009)",
+                '    enqueue(con, {"id": "a", "qty": 5}, 10, 60000)  # returns True',
+                '  got (4, "pending", 1009), expected (3, "pending", 1009)',
             ],
             id="a plain assertion",
         ),
@@ -75,7 +76,7 @@ def report_of(keyword):
             "    name = _file_name(path)\n    if not os.path.isfile",
             "    name = _file_name(path)\n    open(name).close()\n    if not os.path.isfile",
             "regular_file and pipe",
-            ["run_file() hangs", "    run_file(path, 'w', callback, callback, 1)  # hangs"],
+            ["run_file() hangs", '    run_file(path, "w", callback, callback, 1)  # hangs'],
             id="a hang",
         ),
     ],
@@ -91,7 +92,7 @@ def test_a_hang_in_a_sequence_is_reported_with_its_calls(code):
     edit("worker.py", AFTER_CLAIM, code)
     report = report_of("test_sequences and worker")
     assert "claim() hangs: it has not returned after 2 s" in report
-    assert '    claim(con, "v", now_ms=0, lease_ms=5)\n\n  the model expects the last call to return {' in report
+    assert '    claim(con, "v", now_ms=0, lease_ms=5)  # hangs\n\nkeep as a regression test: ' in report
 
 
 def test_a_hang_stops_the_harness_and_can_be_kept_as_a_test():
@@ -102,3 +103,26 @@ def test_a_hang_stops_the_harness_and_can_be_kept_as_a_test():
     assert "keep as a regression test" in process.stdout
     assert "stopped: a call hangs" in process.stdout
     assert "\nchaos" not in process.stdout
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "note"),
+    [
+        ("stateful_tests/regression_writer.py", "    target = failure.target\n", "cannot write a regression test: "),
+        ("stateful_tests/reports.py", "    error = raised.value\n", "cannot write a shorter report"),
+    ],
+)
+def test_an_error_of_a_writer_does_not_hide_the_failure(file, old, note):
+    edit("worker.py", '"token": token + 1', '"token": token + 2')
+    edit(file, old, "    1 / 0\n")
+    process = run(sys.executable, "-m", "pytest", "-n0", "-x", "stateful_tests/test_worker.py")
+    assert process.returncode == 1
+    assert 'claim()["token"] is 2, expected 1' in process.stdout
+    assert note in process.stdout
+
+
+def test_a_kept_test_prints_the_same_report_as_the_state_machine():
+    edit("worker.py", '"token": token + 1', '"token": token + 2')
+    first = report_of("test_sequences and worker")
+    paste(first, "keep as a regression test")
+    assert re.search(r"^claim\(\).*SQLite has: .*?\n", first, re.MULTILINE | re.DOTALL)[0] in report_of("regressions")

@@ -8,16 +8,16 @@ import pytest
 from hypothesis import seed
 
 from model.arguments import History
-from model.calls import Transition
-from stateful_tests.comparison import Mismatch
-from stateful_tests.machine import run_machine, run_prefixes
+from model.transitions import Transition
+from stateful_tests import test_client, test_worker
+from stateful_tests.database import Program
+from stateful_tests.machine import Tally
 from stateful_tests.prefixes import prefixes
 from stateful_tests.situations import all_situations, situations_of
-from stateful_tests.test_client import ReceiverMachine
-from stateful_tests.test_worker import LeaseQueueMachine
+from stateful_tests.violations import Counterexample
 from tests.mutation.corpus import find_implementation, shipped_file
 
-MACHINES = {"worker": LeaseQueueMachine, "client": ReceiverMachine}
+TESTS = {"worker": test_worker.TestLeaseQueue, "client": test_client.TestReceiver}
 FIRST_TICKET = '{"id": "a", "qty": 5, "owner": "v", "token": 1, "attempt": 1, "lease_until": 5}'
 
 COMPARISONS = [
@@ -96,25 +96,27 @@ NEED_HYPOTHESIS = {
 
 
 def seeded(exercise, number):
-    """Return a subclass of the exercise's machine, since ``seed`` changes the class that it is given."""
-    return seed(number)(type("Seeded", (MACHINES[exercise],), {}))
+    """Return the test of an exercise with a subclass of its machine, since ``seed`` changes the class that it gets."""
+    test = TESTS[exercise]()
+    test.machine = seed(number)(type("Seeded", (test.machine,), {}))
+    return test
 
 
-def run_only_the_prefixes(machine, module):
-    run_prefixes(machine.target, module)
+def run_only_the_prefixes(test, program):
+    test.run_prefixes(program)
 
 
-def run_both(machine, module):
-    run_prefixes(machine.target, module)
-    run_machine(machine, module)
+def run_both(test, program):
+    test.run_prefixes(program)
+    test.run_machine(program, Tally())
 
 
 def mismatch_with(exercise, source, directory, run=run_both):
-    machine = seeded(exercise, 0)
+    test = seeded(exercise, 0)
     file = directory / f"{exercise}.py"
     file.write_text(source)
-    with pytest.raises(Mismatch) as failure:
-        run(machine, machine.target(file).load())
+    with pytest.raises(Counterexample) as failure:
+        run(test, Program.load(test.target(file)))
     return failure.value
 
 
@@ -123,8 +125,8 @@ def report_on(exercise, mutant_name, directory):
 
 
 def calls_in(report):
-    """Return the calls after the first opening of the database."""
-    return [line.strip() for line in report if line.startswith("    ")][1:]
+    """Return the calls after the first opening of the database, without their results."""
+    return [line.strip().partition("  # returns")[0] for line in report if line.startswith("    ")][1:]
 
 
 def changed_worker(old, new):
@@ -176,11 +178,11 @@ def test_a_wrong_total_is_found_and_shrunk(tmp_path):
     ("exercise", "mutant_name", "message"),
     [
         ("worker", "a new job has the token 1", "rows.jobs[0].token is 1, expected 0"),
-        ("worker", "the ticket has the attempt before", "claim()['attempt'] is 0, expected 1"),
-        ("worker", "a finish counts its delay against the lease", "finish() is False, expected 'pending'"),
+        ("worker", "the ticket has the attempt before", 'claim()["attempt"] is 0, expected 1'),
+        ("worker", "a finish counts its delay against the lease", 'finish() is False, expected "pending"'),
         ("worker", "the audit has the next token", "rows.redrives[0].token is 1, expected 0"),
-        ("client", "the ACK has no LF", r"consume_line() is b'ACK 0', expected b'ACK 0\n'"),
-        ("client", "RESUME names the next event", r"answers_to() is b'RESUME 0\nACK 0\n', expected b'RESUME -1\n"),
+        ("client", "the ACK has no LF", r'consume_line() is b"ACK 0", expected b"ACK 0\n"'),
+        ("client", "RESUME names the next event", r'receive() is b"RESUME 0\nACK 0\n", expected b"RESUME -1\n'),
     ],
 )
 def test_a_mutant_of_each_other_operation_is_found(tmp_path, exercise, mutant_name, message):
@@ -190,20 +192,16 @@ def test_a_mutant_of_each_other_operation_is_found(tmp_path, exercise, mutant_na
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), OFF_BY_ONE, ids=[new for _, new in OFF_BY_ONE])
 def test_every_comparison_that_is_off_by_one_is_found_whatever_the_seed(tmp_path, old, new):
-    assert (
-        "expected"
-        in mismatch_with("worker", changed_worker(old, new), tmp_path, run_only_the_prefixes).transcript.problem
-    )
+    mismatch = mismatch_with("worker", changed_worker(old, new), tmp_path, run_only_the_prefixes)
+    assert "expected" in str(mismatch).splitlines()[0]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NEED_A_HISTORY)
 def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_path, name):
-    transcript = mismatch_with(
-        "worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path, run_only_the_prefixes
-    ).transcript
-    assert "expected" in transcript.problem
-    assert 3 <= len(transcript.steps) <= 8
+    mismatch = mismatch_with("worker", changed_worker(*NEED_A_HISTORY[name]), tmp_path, run_only_the_prefixes)
+    assert "expected" in str(mismatch).splitlines()[0]
+    assert 3 <= len(mismatch.calls) <= 8
 
 
 @pytest.mark.slow
@@ -216,9 +214,9 @@ def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_p
     assert len(first.calls) <= 7
 
 
-@pytest.mark.parametrize("exercise", MACHINES)
+@pytest.mark.parametrize("exercise", TESTS)
 def test_every_situation_has_a_prefix_that_ends_in_it(exercise):
-    target = MACHINES[exercise].target
+    target = TESTS[exercise].target
     for situation in all_situations(target):
         *earlier, last = prefixes(target)[situation]
         history = History(target.model.State())

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 
 from fencepost.gate.exercises.model.operations import Operation
-from fencepost.gate.exercises.reference import RETURN_A_LEASE
+from fencepost.gate.exercises.reference import RETURN_A_LEASE, json_positions
 from fencepost.gate.target.source import module_at
 from fencepost.gate.target.syntax import append_source
 
@@ -19,7 +19,8 @@ def load_adapter(exercise: str) -> ModuleType:
     """Return a private copy of the adapter, since it will hold the solution in a global variable."""
     adapter = module_at(Path(__file__).with_name(f"{exercise}.py"), f"{exercise} adapter")
     transactions = [operation for operation in adapter.MODEL.table if operation.is_transaction]
-    append_source(adapter, "".join(_function_for(operation, exercise) for operation in transactions))
+    imports = "import json\n" if any(json_positions(operation.name) for operation in transactions) else ""
+    append_source(adapter, imports + "".join(_function_for(operation, exercise) for operation in transactions))
     return adapter
 
 
@@ -27,17 +28,19 @@ def _function_for(operation: Operation, exercise: str) -> str:
     parameters = []
     values = {}
     dict_items: dict[str, list[str]] = {}
-    for argument in operation.arguments:
+    for position, argument in enumerate(operation.arguments):
         parameter = argument.name.replace(".", "_")
         parameters.append(parameter)
+        value = f"json.loads({parameter})" if position in json_positions(operation.name) else parameter
         name, _, key = argument.name.partition(".")
         if key:
-            dict_items.setdefault(name, []).append(f"{key!r}: {parameter}")
-            values[name] = "{" + ", ".join(dict_items[name]) + "}"
+            dict_items.setdefault(name, []).append(f"{key!r}: {value}")
+            value = "{" + ", ".join(dict_items[name]) + "}"
         elif argument.is_ticket_list:
-            values[name] = f"[ticket._asdict() for ticket in {parameter}]"
-        else:
-            values[name] = f"{parameter}._asdict()" if argument.is_ticket else parameter
+            value = f"[ticket._asdict() for ticket in {parameter}]"
+        elif argument.is_ticket:
+            value = f"{parameter}._asdict()"
+        values[name] = f"{name}={value}" if name in operation.optional else value
     if operation.hooks:
         values["fault"] = "fault=reach"
 

@@ -19,7 +19,7 @@ from fencepost.gate.exercises.model import operations
 from fencepost.gate.exercises.model.arguments import HUGE_SEQ, MALFORMED_LINES, History
 from fencepost.gate.exercises.model.client import MAX_DELTA, Checkpoint, Error, State, format_line
 from fencepost.gate.exercises.model.guarantees import RECEIVER_GUARANTEES
-from fencepost.gate.exercises.reference import ReferenceModel
+from fencepost.gate.exercises.reference import ReferenceModel, few_values
 from fencepost.model.base import Call, Model, Step
 
 DELTA = 7
@@ -92,7 +92,7 @@ class Receiver(ReferenceModel):
                 yield Call("receive", (sent,))
         for operation in self.table:
             if operation.name not in ("apply_event", "consume_line", "receive") and next_seq < self.max_events:
-                for values in product(*(argument.few_options(History(state)) for argument in operation.arguments)):
+                for values in product(*(few_values(operation, each, History(state)) for each in operation.arguments)):
                     yield Call(operation.name, values)
 
 

@@ -1,14 +1,16 @@
 """Presents a reference model of the harness, with its table of operations and its guarantees, as a ``Model``."""
 
+import json
 from collections.abc import Mapping, Sequence
 from enum import Enum
 from functools import cache, cached_property, partial
 from typing import Any, ClassVar
 
-from fencepost.gate.exercises.model import calls
-from fencepost.gate.exercises.model.arguments import History
+from fencepost.gate.exercises.model import calls, client, worker
+from fencepost.gate.exercises.model.arguments import Argument, History, Kind
 from fencepost.gate.exercises.model.guarantees import Breach, Check, find_breach
-from fencepost.gate.exercises.model.operations import OPERATIONS, Operation
+from fencepost.gate.exercises.model.operations import OPERATIONS, QUEUE, Operation
+from fencepost.gate.exercises.model.transitions import Transition
 from fencepost.model.base import Call, ExplorationLimits, Invariant, Model, Raised, Step
 
 RETURN_A_LEASE = ("claim",)
@@ -42,8 +44,40 @@ class ReferenceModel(Model):
         return {sentence: partial(judge.holds, sentence) for sentence in self.guarantees}
 
     def _steps(self, state: Any, call: Call) -> Sequence[Step]:
-        after, result = OPERATIONS[call.function].apply(state, call.arguments)
+        after, result = OPERATIONS[call.function].apply(state, _values_of(call))
         return [as_step(after, result if call.function in RETURN_A_LEASE else calls.as_real(result))]
+
+
+@cache
+def json_positions(function: str) -> list[int]:
+    """Return the positions of the arguments that a call of the engine has as JSON text, such as a payload.
+
+    Calls are hashed and compared. A dict cannot be hashed, and 1 would pass for True.
+    """
+    operation = OPERATIONS[function]
+    empty = History(worker.State() if operation in QUEUE else client.State())
+
+    def is_json(argument: Argument) -> bool:
+        if argument.allowed is None and not argument.is_ticket_list:
+            return any(isinstance(option, dict | list) for option in argument.options(empty))
+        return argument.allowed is Kind.JSON
+
+    return [position for position, argument in enumerate(operation.arguments) if is_json(argument)]
+
+
+def few_values(operation: Operation, argument: Argument, history: History) -> tuple[object, ...]:
+    """Return the values that the harness's model check tries, as a call of the engine has them."""
+    values = argument.few_options(history)
+    is_json = operation.arguments.index(argument) in json_positions(operation.name)
+    return tuple(map(json.dumps, values) if is_json else values)
+
+
+def _values_of(call: Call) -> Sequence[object]:
+    """Return the arguments as the reference model takes them."""
+    positions = json_positions(call.function)
+    if not positions:
+        return call.arguments
+    return [json.loads(value) if position in positions else value for position, value in enumerate(call.arguments)]
 
 
 class _Judge:
@@ -63,7 +97,7 @@ class _Judge:
         if call is not self._call or before is not self._before:
             self._before = before
             self._call = call
-            self._breach = find_breach(calls.Transition(History(before), calls.Call(call.function, *call.arguments)))
+            self._breach = find_breach(Transition(History(before), calls.Call(call.function, *_values_of(call))))
         return self._breach is None or self._breach.guarantee != guarantee
 
 

@@ -20,7 +20,7 @@ from fencepost.gate.exercises.model import worker as reference
 from fencepost.gate.exercises.model.guarantees import QUEUE_GUARANTEES
 from fencepost.gate.exercises.model.operations import Operation
 from fencepost.gate.exercises.model.worker import Job, Lease, State
-from fencepost.gate.exercises.reference import ReferenceModel, as_step
+from fencepost.gate.exercises.reference import ReferenceModel, as_step, few_values
 from fencepost.model.base import Call, Model, Step
 
 JOB_IDS = "abcdefgh"
@@ -172,7 +172,7 @@ class Queue(ReferenceModel):
         history = arg.History(state, times[0])
         for operation in self.table:
             if operation.is_transaction:
-                declared = {each.name: _values(each, usual, history) for each in operation.arguments}
+                declared = {each.name: _values(operation, each, usual, history) for each in operation.arguments}
                 for special in self._special_choices(operation, state, times):
                     yield from _calls(operation.name, *[special.get(name, declared[name]) for name in declared])
             elif self.calls_run_once:
@@ -242,11 +242,11 @@ def _boundary_times(state: State) -> tuple[int, ...]:
     return tuple(sorted({boundary + offset for boundary in boundaries for offset in AROUND}))
 
 
-def _values(argument: arg.Argument, usual: Choices, history: arg.History) -> tuple[object, ...]:
+def _values(operation: Operation, argument: arg.Argument, usual: Choices, history: arg.History) -> tuple[object, ...]:
     """Return the values that the bounds give for a parameter, or else those of the harness's model check."""
     if isinstance(argument.allowed, tuple):
         return argument.allowed
-    return usual.get(argument.name) or tuple(argument.few_options(history))
+    return usual.get(argument.name) or few_values(operation, argument, history)
 
 
 @_memoize
