@@ -127,11 +127,10 @@ def _mistakes_in(operation: Operation) -> Iterator[str]:
 
 
 def check_arguments_matter() -> None:
-    """Check that the model heeds each argument for which no declared column shows that. The clock may be unused."""
+    """Check that the model heeds each argument. Only the clock may be unused."""
     for operation in QUEUE:
         for position, argument in enumerate(operation.arguments):
-            is_open = argument.sets is None and argument.means is not Meaning.CLOCK
-            if is_open and _is_ignored(operation, position):
+            if argument.means is not Meaning.CLOCK and _is_ignored(operation, position):
                 raise Unchecked(
                     f"the model of {operation.name} ignores {argument.name}: all of its options have the same outcome",
                     "fix the model and the program, or add an option that matters in model/arguments.py",

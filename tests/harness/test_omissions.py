@@ -42,7 +42,7 @@ def backlog(state, limit):
     return state, len([job for job in state.jobs if job.status in worker.UNFINISHED][:limit])
 
 
-def test_an_argument_without_a_column_must_have_an_effect(monkeypatch):
+def test_an_argument_must_have_an_effect(monkeypatch):
     def check(*limits):
         query = Operation(backlog, [arg.Argument("limit", None, arg.one_of(*limits))], caller=Caller.OPERATOR)
         monkeypatch.setattr(omissions, "QUEUE", [query])
