@@ -187,12 +187,10 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation)
     operation.check(check, random_scenarios=15)
 
 
-@pytest.mark.should
 def test_the_rows_are_selected_and_changed_within_one_begin_immediate(operation):
-    """Both exercises prescribe this, and it leaves no room for a race. A query may read as it likes.
-
-    Somebody else's solution may look first, and answer a duplicate without the lock. The rivals judge such a read.
-    """
+    """Both exercises prescribe this, and it leaves no room for a race. A query may read as it likes."""
+    if not operation.program.target.is_shipped:
+        pytest.skip("somebody else's solution may look before it locks; the rivals judge whether that is harmless")
     is_writer = bool(each_change(type(operation.program.target), operation.name))
     tables = re.compile(rf"\b({'|'.join(operation.program.target.model.State._fields)})\b", re.IGNORECASE)
 
@@ -214,8 +212,7 @@ def test_the_rows_are_selected_and_changed_within_one_begin_immediate(operation)
             database.con.set_trace_callback(before_statement)
             database.run(scenario.call)
 
-        if operation.program.target.is_shipped:
-            assert not outside, f"{operation.name}() runs a statement outside its transaction\n{outside[0]}"
+        assert not outside, f"{operation.name}() runs a statement outside its transaction\n{outside[0]}"
         assert len(begins) <= 1, f"{operation.name}() begins {len(begins)} transactions, expected one"
         for begin in begins if is_writer else ():
             assert begin.startswith("BEGIN IMMEDIATE"), f"{operation.name}() runs {begin}, expected BEGIN IMMEDIATE"

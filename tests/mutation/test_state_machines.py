@@ -205,6 +205,7 @@ def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(1200)  # Hypothesis may shrink for five minutes, and does so twice
 @pytest.mark.parametrize("name", NEED_HYPOTHESIS)
 def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_path, name):
     source = changed_worker(*NEED_HYPOTHESIS[name])
