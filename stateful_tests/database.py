@@ -142,5 +142,8 @@ def write_rows(path: Path, state: State) -> None:
                 insert = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({', '.join('?' * len(columns))})"  # noqa: S608 - likewise
                 con.executemany(insert, ([getattr(row, name) for name in columns] for row in rows))
     rows = [row for table in state for row in table]
-    for what in [f"{len(rows):,} rows"] if len(rows) > MAX_ROWS_LOGGED else rows:
-        CALL_LOG.comment(f"the file has {what}")
+    if len(rows) > MAX_ROWS_LOGGED:
+        CALL_LOG.comment(f"the file has {len(rows):,} rows")
+    else:
+        for row in rows:
+            CALL_LOG.comment(f"the file has {row}")

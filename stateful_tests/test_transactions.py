@@ -61,8 +61,9 @@ def test_a_call_matches_the_model_and_so_does_what_its_hooks_see(operation):
     def check(scenario):
         check_calls(type(operation.program.target), operation.program.module, [scenario.call], scenario.state)
         if OPERATIONS[operation.name].hooks:
-            for answer in (False, True) if scenario.hooks else (True,):
-                check_hooks(operation, scenario, answer)
+            check_hooks(operation, scenario, answer=True)
+        if scenario.hooks:  # the answer can matter only if a hook is reached
+            check_hooks(operation, scenario, answer=False)
 
     operation.check(check, random_scenarios=80)
 
@@ -214,7 +215,8 @@ def test_the_rows_are_selected_and_changed_within_one_begin_immediate(operation)
 
         assert not outside, f"{operation.name}() runs a statement outside its transaction\n{outside[0]}"
         assert len(begins) <= 1, f"{operation.name}() begins {len(begins)} transactions, expected one"
-        for begin in begins if is_writer else ():
+        if is_writer and begins:
+            (begin,) = begins
             assert begin.startswith("BEGIN IMMEDIATE"), f"{operation.name}() runs {begin}, expected BEGIN IMMEDIATE"
 
     operation.check(check, random_scenarios=5)

@@ -17,6 +17,8 @@ from stateful_tests.scenarios import BUSY_HISTORY, BUSY_QUEUE, typical_call
 from stateful_tests.support import Bare, Cancelled
 
 CALLS = {operation.name: typical_call(operation, BUSY_HISTORY) for operation in QUEUE if operation.is_transaction}
+MAX_STATEMENTS = 100
+STATEMENTS_AT_EACH_END = 8  # enough for the BEGIN, the COMMIT and what surrounds them
 WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
 
 
@@ -87,11 +89,13 @@ def test_a_call_is_atomic_and_ends_its_transaction_whichever_statement_fails(pro
 
 
 def check_failing_statements(target, scenario, error):
-    """A program may run a statement for each of a thousand rows. Then only some of those fail."""
-    count = run_with_failing_statement(target, scenario, error, position=-1)
-    for position in range(count):
-        if position < 8 or position == count // 2 or position >= count - 8 or count <= 100:
-            run_with_failing_statement(target, scenario, error, position)
+    """Fail each statement in turn. If the program runs one for each of a thousand rows, fail only some of them."""
+    count = run_with_failing_statement(target, scenario, error, position=-1)  # with this position, none fails
+    positions = range(count)
+    if count > MAX_STATEMENTS:
+        positions = [*positions[:STATEMENTS_AT_EACH_END], count // 2, *positions[-STATEMENTS_AT_EACH_END:]]
+    for position in positions:
+        run_with_failing_statement(target, scenario, error, position)
 
 
 def run_with_failing_statement(target, scenario, error, position):
@@ -106,7 +110,7 @@ def run_with_failing_statement(target, scenario, error, position):
         with suppress(error):
             assert_same(database.run(scenario.call), predicted.result, f"{scenario.call.operation}()")
             allowed = (predicted.after,)
-        count = position - trap.position
+        count = position - trap.position  # the trap counts down with each statement
         trap.position = -1
         assert not database.con.in_transaction, f"a transaction stays open if {trap.statement!r} fails"
         is_right = database.committed() in allowed
