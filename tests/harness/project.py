@@ -23,6 +23,7 @@ def work_in_a_copy(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         file.unlink()
     for name in [name for name in os.environ if name.startswith(("PYTEST_", "GITHUB_"))]:
         monkeypatch.delenv(name)
+    monkeypatch.delenv("CI", raising=False)  # with it, pytest's summary repeats each whole message
 
 
 def copy_the_engine(monkeypatch: pytest.MonkeyPatch) -> None:
