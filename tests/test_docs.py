@@ -13,7 +13,7 @@ import pytest
 
 import _fencepost_pytest
 import fencepost
-from fencepost.model.queue_guarantees import GUARANTEES
+from fencepost.model.queues.guarantees import GUARANTEES
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]

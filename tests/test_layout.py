@@ -154,7 +154,7 @@ def test_patches_go_through_one_module():
 
 
 def test_the_models_of_the_package_are_pure():
-    assert top_level_imports_of((PACKAGE / "model").glob("*.py")) <= PURE_MODULES | {"fencepost"}
+    assert top_level_imports_of((PACKAGE / "model").rglob("*.py")) <= PURE_MODULES | {"fencepost"}
 
 
 def test_the_reference_models_are_pure():

@@ -4,7 +4,7 @@ import time
 
 from fencepost import QueueGuarantees, worker
 
-MODEL = QueueGuarantees(lease_s=3, attempts=3, require="stale-ack")
+MODEL = QueueGuarantees(lease_s=3, attempts=3, expires_s=60, require="stale-ack")
 POWER_CUT = "durable"
 
 

@@ -16,7 +16,7 @@ from fencepost.base.declarations import at_least_once, busy, compensated, invari
 from fencepost.base.host import require_supported_platform
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
-from fencepost.model.queue_guarantees import QueueGuarantees
+from fencepost.model.queues.options import QueueGuarantees
 from fencepost.program.inside import did
 
 if TYPE_CHECKING:

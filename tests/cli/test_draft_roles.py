@@ -7,7 +7,8 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.cli.drafts.lease_queues import QueueDraft
-from fencepost.cli.drafts.roles import Role, calls_for, drafts_with_openers, is_surely_lease_queue, may_be_lease_queue
+from fencepost.cli.drafts.roles import calls_for, drafts_with_openers, is_surely_lease_queue, may_be_lease_queue
+from fencepost.model.queues.roles import ACK, CLAIM, EXTEND, NACK, PUT, ROLES, SWEEP
 
 pytestmark = pytest.mark.unit
 
@@ -45,32 +46,32 @@ def test_names_decide_only_if_there_are_two_signs_of_a_queue(name, signatures, i
 @pytest.mark.parametrize(
     ("role", "signature", "call"),
     [
-        (Role.PUT, "enqueue(kind: str, payload, priority=0)", "enqueue('a', job)"),
-        (Role.PUT, "send(queue_name, message)", "send('jobs', job)"),
-        (Role.PUT, "send(**options)", "send(...)"),
-        (Role.CLAIM, "claim(worker_id, lease_ms, now)", "claim('w', 30000, time.time())"),
+        (PUT, "enqueue(kind: str, payload, priority=0)", "enqueue('a', job)"),
+        (PUT, "send(queue_name, message)", "send('jobs', job)"),
+        (PUT, "send(**options)", "send(...)"),
+        (CLAIM, "claim(worker_id, lease_ms, now)", "claim('w', 30000, time.time())"),
         (
-            Role.CLAIM,
+            CLAIM,
             "take(*, lease: timedelta, block=True)",
             "take(lease=datetime.timedelta(seconds=30), block=False)",
         ),
-        (Role.ACK, "ack(lease)", "ack(ticket)"),
-        (Role.ACK, "ack(item=None)", "ack(item=ticket)"),
-        (Role.ACK, "done(job_id, lease_token=None, note='')", "done(ticket.id, lease_token=ticket.token)"),
-        (Role.ACK, "finish(job, outcome)", "finish(ticket, ticket.id)"),
-        (Role.NACK, "fail(job_id, error)", "fail(ticket.id, 'text')"),
-        (Role.NACK, "set_vt(id, vt)", "set_vt(ticket.id, 0)"),
-        (Role.EXTEND, "set_vt(id, vt)", "set_vt(ticket.id, 30)"),
-        (Role.SWEEP, "retry_expired(seconds)", "retry_expired(30)"),
+        (ACK, "ack(lease)", "ack(ticket)"),
+        (ACK, "ack(item=None)", "ack(item=ticket)"),
+        (ACK, "done(job_id, lease_token=None, note='')", "done(ticket.id, lease_token=ticket.token)"),
+        (ACK, "finish(job, outcome)", "finish(ticket, ticket.id)"),
+        (NACK, "fail(job_id, error)", "fail(ticket.id, 'text')"),
+        (NACK, "set_vt(id, vt)", "set_vt(ticket.id, 0)"),
+        (EXTEND, "set_vt(id, vt)", "set_vt(ticket.id, 30)"),
+        (SWEEP, "retry_expired(seconds)", "retry_expired(30)"),
     ],
 )
 def test_the_first_call_has_the_arguments_that_the_names_suggest(role, signature, call):
-    parts = {} if role in (Role.PUT, Role.CLAIM, Role.SWEEP) else PARTS
+    parts = {} if role in (PUT, CLAIM, SWEEP) else PARTS
     assert next(calls_for(role, draft_of("Jobs", signature), parts)) == f"queue.{call}"
 
 
 def test_a_claim_never_gets_a_timeout_of_zero():
-    calls = calls_for(Role.CLAIM, draft_of("Jobs", "dequeue(timeout=0)"), {})
+    calls = calls_for(CLAIM, draft_of("Jobs", "dequeue(timeout=0)"), {})
     assert list(calls) == ["queue.dequeue()", "queue.dequeue(timeout=1)"]
 
 
@@ -80,7 +81,7 @@ def test_a_claim_may_be_assigned_in_the_constructor():
             self.lease = options.get("lease")
             self.pop = lambda: path
 
-    assert list(calls_for(Role.CLAIM, next(drafts_with_openers(Jobs)), {})) == ["queue.pop()"]
+    assert list(calls_for(CLAIM, next(drafts_with_openers(Jobs)), {})) == ["queue.pop()"]
 
 
 def test_a_flag_that_creates_the_tables_is_set_only_in_the_setup():
@@ -101,7 +102,7 @@ def test_the_template_explains_each_role_and_cannot_run(tmp_path):
     path = tmp_path / "check_jobs.py"
     source = QueueDraft(base).unfinished(ConfigError("no table")).source(path)
     path.write_text(source)
-    assert source.count("# TODO: ") == 1 + len(Role)
+    assert source.count("# TODO: ") == 1 + len(ROLES)
     assert "\nMODEL = QueueGuarantees()\n" in source
     assert "# def ack(queue, ticket):\n#     return queue.complete(ticket)\n" in source
     assert "# def sweep(queue):\n#     ...\n" in source

@@ -2,30 +2,41 @@
 
 import random
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 
 import pytest
 
 from fencepost import Call, QueueGuarantees, Raised, Ticket
 from fencepost.base.errors import ConfigError
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
-from fencepost.model.queue_guarantees import GUARANTEES, Role
-from fencepost.model.queue_habits import SWEEP, Habits, wait
-from fencepost.model.queue_judge import QueueJudge
+from fencepost.model.linearizability import final_states
+from fencepost.model.queues.calls import SWEEP, wait
+from fencepost.model.queues.guarantees import ACK_IS_FINAL, GUARANTEES
+from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.roles import EXTEND, ROLES, Role
+from fencepost.model.queues.terms import Terms
+from fencepost.model.queues.triggers import KnownBreach
 
 HABITS = Habits(
-    roles=tuple(role.value for role in Role),
+    roles=tuple(ROLES),
+    affirming=("ack", "nack", "extend"),
+    refusing=("ack", "nack", "extend"),
     lease_s=60,
     long_s=120,
     crash_attempts=3,
     failure_attempts=3,
+    crash_delays_s=(64, 64),
     chores=(SWEEP,),
     after_crash=(wait(120), SWEEP),
     after_nack=(),
+    tickets_travel=True,
 )
+SILENT = replace(HABITS, affirming=(), refusing=())
 RESULTS = {"": None, "yes": True, "no": False, "raises": Raised("KeyError"), "killed": INDETERMINATE}
 HELD = "put a, claim 1 a"
 TAKEN_OVER = f"{HELD}, wait 120, sweep, claim 2 a"
+BOTH_HELD = f"{HELD}, put b, claim 2 b"
 PATIENCE = "wait 120, sweep, claim 8, wait 86400, sweep, claim 9"
 
 
@@ -42,11 +53,26 @@ def operations(text):
         yield Operation(call, RESULTS.get(result, result))
 
 
-def broken(history, habits=HABITS, **options):
+def judge_of(habits=HABITS, known=(), **options):
+    return QueueJudge(Terms(QueueGuarantees(**options), habits), known)
+
+
+def broken(history, habits=HABITS, known=(), **options):
     if isinstance(history, str):
         history = in_sequence(operations(history))
-    judge = QueueJudge(options=QueueGuarantees(**options), habits=habits)
-    return [guarantee.name for guarantee in judge.breaches(history)]
+    return [guarantee.name for guarantee in judge_of(habits, known, **options).breaches(history)]
+
+
+def evidence(history, habits=HABITS, **options):
+    """Return the guarantees that the last call of a history could have broken."""
+    judge = judge_of(habits, **options)
+    *earlier, last = in_sequence(operations(history))
+    return {guarantee.name for guarantee in judge.tested_by(final_states(judge, earlier), last)}
+
+
+def heartbeats(ticket, answer=""):
+    """Extend a ticket for long enough that the job of a dead worker must be back."""
+    return f"extend {ticket} {answer}" + f", wait 40, extend {ticket} {answer}" * 4 + ", sweep"
 
 
 BREACHES = [
@@ -67,7 +93,14 @@ BREACHES = [
     ("stale-extend", f"{TAKEN_OVER}, ack 2 yes, extend 1 yes"),
     ("stale-nack", f"{TAKEN_OVER}, nack 1 yes, claim 3 a"),
     ("stale-nack", f"{TAKEN_OVER}, nack 1, ack 2 no"),
-    ("one-holder", f"{TAKEN_OVER}, nack 1 no, claim 3 a"),
+    ("stale-nack", f"{TAKEN_OVER}, nack 1 no, claim 3 a"),
+    ("stale-nack", f"{HELD}, wait 120, sweep, nack 1, claim 2 a, claim 3 a"),
+    ("stale-nack", f"{HELD}, nack 1 yes, nack 1 yes, claim 2 a, claim 3 a"),
+    ("stale-nack", f"{TAKEN_OVER}, ack 2 yes, put b, claim 3 b, nack 1 yes, ack 3 no"),
+    ("stale-extend", f"{TAKEN_OVER}, {heartbeats(1)}, claim 3"),
+    ("lease-ends", f"{BOTH_HELD}, {heartbeats(2, 'yes')}, claim 3"),
+    ("ack-is-final", f"{HELD}, ack 1 yes, nack 1 yes, claim 2 a"),
+    ("no-job-lost", f"put b, {HELD}, ack 1 yes, ack 1 no, {PATIENCE}"),
     ("crash-uses-attempt", "put a, " + ", ".join(f"claim {number} a, wait 120" for number in range(1, 13))),
 ]
 
@@ -83,6 +116,12 @@ def test_a_breach_is_blamed_on_its_guarantee(name, history):
         "put a, put b, claim 1, claim 2 b, claim 3 a",
         f"{HELD}, wait 40, wait 40, claim 2 a",
         f"{HELD}, wait 120, ack 1 raises, claim 2 a",
+        f"{HELD}, wait 120, ack 1 raises, {PATIENCE}",
+        f"{HELD}, wait 120, extend 1, ack 1 raises, {PATIENCE}",
+        f"{HELD}, nack 1 yes, ack 1 yes, claim 2 a",
+        f"{HELD}, nack 1 yes, ack 1 no, {PATIENCE}",
+        f"{BOTH_HELD}, extend 2 yes, wait 40, sweep, wait 40, wait 40, wait 40, sweep, claim 3",
+        f"{HELD}, put b, wait 120, sweep, claim 2 b, {heartbeats(2, 'yes')}, claim 3",
         f"{HELD}, wait 120, ack 1, claim 2 a",
         f"{HELD}, wait 120, ack 1, {PATIENCE}",
         f"{HELD}, ack 1 yes, extend 1 yes",
@@ -109,6 +148,82 @@ def test_one_breach_does_not_hide_another():
     assert broken(history, waive="fence") == ["ack-is-final"]
 
 
+@pytest.mark.parametrize(
+    "history",
+    [
+        f"{HELD}, wait 120, sweep, nack 1, claim 2 a, claim 3 a",
+        f"{HELD}, wait 120, sweep, extend 1 yes, claim 2 a",
+        f"{TAKEN_OVER}, nack 1, ack 2 no",
+        f"{TAKEN_OVER}, nack 1, ack 2, claim 3 a",
+    ],
+)
+def test_waiving_the_fence_covers_what_a_late_ticket_does_to_the_holders(history):
+    assert broken(history) != []
+    assert broken(history, waive="fence") == []
+
+
+def test_waiving_the_fence_covers_nothing_without_a_late_ticket():
+    assert broken(f"{TAKEN_OVER}, claim 3 a", waive="fence") == ["one-holder"]
+    assert broken(f"{HELD}, nack 1, extend 1, claim 2 a, claim 3 a", waive="fence") == ["one-holder"]
+
+
+def test_a_known_breach_is_excused_only_after_its_trigger():
+    known = (KnownBreach(ACK_IS_FINAL, ("claim", "ack", "late nack")),)
+    assert broken(f"{HELD}, wait 40, ack 1 yes, sweep, nack 1, claim 2 a", known=known) == []
+    assert broken(f"{HELD}, ack 1 yes, sweep, claim 2 a", known=known) == ["ack-is-final"]
+    assert broken(f"{HELD}, nack 1, claim 2 a, ack 2 yes, claim 3 a", known=known) == ["ack-is-final"]
+
+
+def test_time_passes_within_a_call():
+    *before, waiting, last = operations(f"{HELD}, wait 40, claim 2, claim 2 a")
+    assert broken(in_sequence([*before, waiting, last])) == ["one-holder"]
+    assert broken(in_sequence([*before, replace(waiting, seconds=20), last])) == []
+    assert broken(in_sequence([*before, replace(last, seconds=20)])) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "history", "blind_history", "blind_habits"),
+    [
+        ("one-holder", f"{HELD}, claim 2", f"{HELD}, wait 120, claim 2", HABITS),
+        ("holder-accepted", f"{HELD}, ack 1 yes", f"{HELD}, ack 1", SILENT),
+        ("ack-is-final", f"{HELD}, ack 1, claim 2", f"{HELD}, wait 120, ack 1, claim 2", HABITS),
+        ("no-job-lost", HELD, HELD, replace(HABITS, life_s=100)),
+        ("stale-extend", f"{TAKEN_OVER}, extend 1 no", f"{TAKEN_OVER}, extend 1", SILENT),
+        ("stale-extend", f"{TAKEN_OVER}, {heartbeats(1)}, claim 3 a", f"{TAKEN_OVER}, extend 1, claim 3", SILENT),
+        (
+            "stale-nack",
+            f"{TAKEN_OVER}, nack 1, claim 3",
+            f"{TAKEN_OVER}, nack 1, claim 3",
+            replace(HABITS, backoff_s=5),
+        ),
+        ("stale-nack", f"{TAKEN_OVER}, nack 1, ack 2 yes", f"{TAKEN_OVER}, nack 1, ack 2", SILENT),
+        ("extend-holds", f"{HELD}, wait 40, extend 1, wait 40, claim 2", f"{HELD}, extend 1, claim 2", HABITS),
+    ],
+)
+def test_a_call_is_evidence_only_if_a_breach_would_have_been_seen(name, history, blind_history, blind_habits):
+    assert name in evidence(history)
+    assert name not in evidence(blind_history, blind_habits)
+
+
+def test_a_waived_guarantee_gets_no_evidence():
+    assert "stale-ack" in evidence(f"{TAKEN_OVER}, ack 1 no", require="stale-ack")
+    assert "stale-ack" not in evidence(f"{TAKEN_OVER}, ack 1 no")
+
+
+@pytest.mark.parametrize("name", [field.name for field in fields(Role)])
+def test_an_incomplete_role_fails(name):
+    declaration = {field.name: getattr(EXTEND, field.name) for field in fields(Role) if field.name != name}
+    with pytest.raises(TypeError, match=name):
+        Role(**declaration)
+    if name != "is_required":
+        with pytest.raises(TypeError, match=f"lacks its {name}"):
+            Role(**declaration, **{name: None})
+
+
+def test_each_guarantee_belongs_to_a_role():
+    assert {guarantee for role in ROLES.values() for guarantee in role.guarantees} == set(GUARANTEES)
+
+
 def test_a_late_ack_is_wrong_only_if_the_user_says_so():
     assert broken(f"{TAKEN_OVER}, ack 1 yes", require="stale-ack") == ["stale-ack"]
 
@@ -117,6 +232,7 @@ def test_a_stated_lease_and_stated_attempts_are_checked_both_ways():
     assert broken(f"{HELD}, wait 65, claim 2 a", lease_s=90) == ["one-holder"]
     assert broken(f"{HELD}, wait 50, sweep, claim 2", lease_s=30) == ["as-stated"]
     assert broken(f"{HELD}, nack 1, claim 2 a", attempts=1) == ["as-stated"]
+    assert broken(f"{TAKEN_OVER}, nack 2, claim 3 a, wait 120, sweep, claim 4 a", attempts=3) == ["as-stated"]
     thrice = f"{HELD}, nack 1, claim 2 a, nack 2, claim 3 a, nack 3, {PATIENCE}"
     assert (broken(thrice), broken(thrice, attempts=4)) == ([], ["no-job-lost"])
 
@@ -217,7 +333,7 @@ class RandomQueue:
 @pytest.mark.parametrize("seed", range(40))
 def test_a_correct_queue_passes_and_the_drain_notices_each_job_that_it_drops(seed):
     rng = random.Random(seed)
-    judge = QueueJudge(habits=HABITS)
+    judge = judge_of()
     queue = RandomQueue(rng)
     history = []
 
@@ -226,9 +342,8 @@ def test_a_correct_queue_passes_and_the_drain_notices_each_job_that_it_drops(see
             history.append(Operation(call, queue.call(call)))
 
     def drained():
-        for call in judge.probes:
-            make(call)
-        return broken(in_sequence(history))
+        drain = judge.inquiry(final_states(judge, in_sequence(history)))
+        return broken(in_sequence([*history, *drain.run(lambda call, _client: Operation(call, queue.call(call)))]))
 
     make(Call("put", ("a",)))
     spent = set()
@@ -243,11 +358,27 @@ def test_a_correct_queue_passes_and_the_drain_notices_each_job_that_it_drops(see
     assert drained() == (["no-job-lost"] if seed % 2 else [])
 
 
+@pytest.mark.parametrize(("sweeps", "names"), [(1, []), (10, []), (100, ["no-job-lost"])])
+def test_a_job_is_lost_only_if_a_longer_drain_misses_it_too(sweeps, names):
+    judge = judge_of()
+    history = in_sequence(operations(HELD))
+    calls = []
+
+    def make(call, _client):
+        calls.append(call)
+        is_back = calls.count(SWEEP) > sweeps and all(each.function != "ack" for each in calls)
+        return Operation(call, "a" if is_back and call.ticket and calls[-2] == SWEEP else None)
+
+    drained = judge.inquiry(final_states(judge, history)).run(make)
+    assert broken(in_sequence([*history, *drained])) == names
+
+
 @pytest.mark.parametrize(
     ("options", "message"),
     [
         ({"lease_s": 0}, "lease_s must be a positive number"),
         ({"lease_s": "60"}, "lease_s must be a positive number"),
+        ({"expires_s": -1}, "expires_s must be a positive number"),
         ({"attempts": 1000}, "attempts must be a number from 1 to 100"),
         ({"waive": True}, "cannot waive True"),
         ({"waive": ["no-exceptions"]}, "cannot waive 'no-exceptions'"),

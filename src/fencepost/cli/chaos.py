@@ -136,7 +136,7 @@ def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, Techn
     with Runner(options.file, RunSettings(database=options.database), context) as runner:
         applicable = {check.technique for check in runner.checks}
     for name in runner.guarantees.broken if runner.guarantees else ():
-        text = f"{options.file}: {name} is broken even without a fault, so it is not checked here; run `fencepost gate`"
+        text = f"{options.file}: {name} is broken even without a fault, which is excused here; run `fencepost gate`"
         log.add(Notice(Topic.UNCHECKED, text))
     available = sorted(name for name in applicable if runner.techniques[name].in_chaos)
     if not available:

@@ -55,7 +55,7 @@ def techniques_for(target: Target, survey: Survey | None = None) -> list[Techniq
         techniques += [Clauses(target.contract), Tidy()]
     techniques += [Versions(), WithCancellation(Crowd()), Forks()]
     if survey:
-        return for_queue(techniques, survey)
+        return for_queue(techniques, survey, target)
     if isinstance(target.model, LockModel):
         return _for_lock(techniques)
     if target.recovered_parts:

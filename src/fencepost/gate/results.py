@@ -141,11 +141,17 @@ class GuaranteeTable:
     """What is known about the guarantees of a queue once its file is loaded. The guarantees go by their names."""
 
     measured: str
+    searched: str
+    """How far the search has come."""
     broken: list[str]
     """The guarantees that sequential calls have broken."""
     waived: list[str]
+    tested: dict[str, int]
+    """How many sequences could have broken each guarantee."""
     untried: dict[str, str]
-    """The guarantees that no calls could break, with the reasons."""
+    """The guarantees that no sequence could break, with the reasons."""
+    contradicted: dict[str, str]
+    """The guarantees that a measurement contradicts, and how."""
 
 
 class Reproduction(Enum):
@@ -174,6 +180,8 @@ class Finding:
     """The clauses of the contract that are violated."""
     also_broken: list[str] = field(default_factory=list)
     """Further guarantees of a queue that other trials of the same check have broken."""
+    culprit: str = ""
+    """The operation that has broken a guarantee in a sequence of calls."""
     self_checking: list[str] = field(default_factory=list)
     """``Result.reproducer``, with an exit status that says whether it has shown the bug. Empty if that has one."""
     with_server: list[str] = field(default_factory=list)
@@ -246,6 +254,8 @@ class Result:
     """The operations that met a fault or a concurrent call during a call."""
     explored: list[ExploredRace] = field(default_factory=list)
     """The races whose schedules the check explored."""
+    tested: dict[str, int] = field(default_factory=dict)
+    """By the name of a guarantee: how many trials could have broken it, and have passed."""
     writer: str | None = None
     """The operation into which the check is meant to inject faults, if that operation writes."""
     unseen_drivers: list[str] = field(default_factory=list)

@@ -32,6 +32,8 @@ class RunSettings:
     """The accepted findings of the file, past which a check goes on if it can."""
     project: str = "."
     """The directory to which their places are relative."""
+    effort: float = 1
+    """The effort of the run, for the work that is done while a file loads. Each check has its own."""
     is_known_to_repeat: bool = False
     """Whether another runner of this run has already seen the file repeat its results."""
     survey: str = field(default="", repr=False)

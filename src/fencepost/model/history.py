@@ -49,6 +49,8 @@ class Operation:
     """Whether other clients may have been active during the call, so ``Model.excused`` and ``Model.beside`` apply."""
     trace: CallTrace | None = field(default=None, compare=False, repr=False)
     """What the call did, if that was recorded. The model never sees it."""
+    seconds: float = field(default=0, compare=False, repr=False)
+    """How much simulated time has passed within the call, as when it polls."""
 
     @property
     def stopped_in_open(self) -> bool:
@@ -57,7 +59,7 @@ class Operation:
 
     def timed(self, start: float, end: float, *, contended: bool) -> "Operation":
         """Return a copy with these times. ``dataclasses.replace`` would be too slow for the engine's hottest path."""
-        return Operation(self.call, self.result, self.client, start, end, contended, self.trace)
+        return Operation(self.call, self.result, self.client, start, end, contended, self.trace, self.seconds)
 
 
 def in_sequence(operations: Iterable[Operation], start: float = 0) -> list[Operation]:

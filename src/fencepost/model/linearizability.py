@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from fencepost.model.base import Call, Model
 from fencepost.model.comparison import same_result
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.model.queries import allows_writes_between_commits, splits, steps
+from fencepost.model.queries import allows_writes_between_commits, conventions_of, splits, steps
 
 ANYTHING: Final = object()
 """Stands for a state that the model cannot determine. No later result or observation can contradict it."""
@@ -127,6 +127,8 @@ def _is_open(operation: Operation) -> bool:
 def _states_after(model: Model, state: Any, operation: Operation) -> set[Any]:
     """Return the states in which the operation can leave the storage, given its result, if nothing interrupts it."""
     call = operation.call
+    if operation.seconds:
+        state = conventions_of(model).after_time(state, operation.seconds)
     allowed = steps(model, state, call)
     if operation.contended:
         allowed = [*allowed, *model.beside(state, call)]

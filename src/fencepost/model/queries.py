@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from fencepost.model.base import WAIT, Call, Model, Step
 from fencepost.model.comparison import AnyAnswer
+from fencepost.model.conventions import Conventions
 
 T = TypeVar("T")
 
@@ -30,6 +31,10 @@ def splits(model: Model, state: Any, call: Call) -> Sequence[tuple[Any, Call]]:
 
 def allows_writes_between_commits(model: Model) -> bool:
     return model._allows_writes_between_commits  # noqa: SLF001 - as in ``steps``
+
+
+def conventions_of(model: Model) -> Conventions:
+    return model._engine_conventions  # noqa: SLF001 - as in ``steps``
 
 
 def allowed_calls(model: Model, state: Any) -> Mapping[str, list[Call]]:

@@ -159,6 +159,77 @@ class Expires(Ordinary):
     due = f"{Ordinary.due} AND :now < born + 600"
 
 
+class WaitsForAJob(Ordinary):
+    def claim(self):
+        deadline = time.monotonic() + 40
+        while not (job := super().claim()) and time.monotonic() < deadline:
+            time.sleep(20)
+        return job
+
+
+class SweepsAfterAGracePeriod(Ordinary):
+    expired = "status = 'running' AND until + 60 < :now"
+    extend_if = f"{Ordinary.held} AND :now <= until"
+
+
+class TakesOneJobPerHandle(Ordinary):
+    """Like a consumer with a prefetch of one."""
+
+    is_busy = False
+
+    def claim(self):
+        job = None if self.is_busy else super().claim()
+        self.is_busy |= job is not None
+        return job
+
+    def ack(self, job):
+        self.is_busy = False
+        return super().ack(job)
+
+    def nack(self, job):
+        self.is_busy = False
+        return super().nack(job)
+
+
+class LateAckWorksAndRaises(AcceptsLateAcks):
+    def ack(self, job):
+        is_held = self.run(f"SELECT 1 FROM jobs WHERE {self.held}", job).fetchall()
+        super().ack(job)
+        if not is_held:
+            raise LookupError(job.id)
+
+
+class CountsInItsTickets(Ordinary):
+    """A ticket has a connection, so it cannot be copied, and each nack changes it."""
+
+    def claim(self):
+        if job := super().claim():
+            job.db = self.db
+            job.left = 4 - job.token
+        return job
+
+    def nack(self, job):
+        job.left -= 1
+        sql = f"UPDATE jobs SET status = iif(:left > 0, 'queued', 'dead'), due = :now + 5 WHERE {self.held}"
+        return job.db.execute(sql, {"now": time.time(), "id": job.id, "token": job.token, "left": job.left}).rowcount
+
+
+class RecoversOrphansSlowly(Ordinary):
+    """A claim takes two steps. One sweep marks the job of a killed one, and another within the hour puts it back."""
+
+    def claim(self):
+        moving = "UPDATE jobs SET status = 'moving', began = :now, until = NULL, worker = :worker"
+        first = f"(SELECT id FROM jobs WHERE {self.due} ORDER BY id LIMIT 1)"
+        rows = self.run(f"{moving} WHERE id = {first} RETURNING id").fetchall()
+        return self.take(f"{rows[0][0]} AND status = 'moving' AND worker = :worker") if rows else None
+
+    def sweep(self):
+        self.run("UPDATE jobs SET until = NULL WHERE status = 'moving' AND until + 3600 < :now")
+        self.run("UPDATE jobs SET status = 'queued' WHERE status = 'moving' AND until + 200 < :now")
+        self.run("UPDATE jobs SET until = :now WHERE status = 'moving' AND until IS NULL AND began + 60 < :now")
+        super().sweep()
+
+
 class SweepsInClaim(Ordinary):
     sweep = None
 
@@ -256,12 +327,70 @@ class NackDropsTheJob(Ordinary):
     requeued = "'dead'"
 
 
+class GivesOneAttempt(NackDropsTheJob):
+    after_expiry = NackDropsTheJob.requeued
+
+
 class ReusesIds(Ordinary):
     id_column = "id INTEGER PRIMARY KEY"
     extend = nack = None
 
     def ack(self, job):
         return self.run("DELETE FROM jobs WHERE id = :id", job).rowcount
+
+
+class SweepBuriesTheLastAttempt(Ordinary):
+    expired = "status = 'running' AND (until < :now OR attempts >= 3)"
+
+
+class SweepReleasesAllIfOneHasExpired(Ordinary):
+    expired = f"status = 'running' AND EXISTS (SELECT 1 FROM jobs WHERE {Ordinary.expired})"
+
+
+class DeadJobBlocks(Ordinary):
+    requeued = after_expiry = "'queued'"
+    due = f"attempts < 3 AND id = (SELECT min(id) FROM jobs WHERE {Ordinary.due})"
+
+
+class ClaimTakesAll(Ordinary):
+    def claim(self):
+        return self.take(f"id AND {self.due}")
+
+
+class LeaseCountsFromThePut(Ordinary):
+    lease_s = "60 - iif(attempts, 0, :now - born)"
+
+
+class NackReleasesAll(Ordinary):
+    nack_if = f"status = 'running' AND EXISTS (SELECT 1 FROM jobs WHERE {Ordinary.held})"
+
+
+class NackRevivesItsOwnJob(Ordinary):
+    """As in ``try: ack() finally: nack()``."""
+
+    nack_if = "id = :id AND token = :token AND status != 'dead'"
+
+
+class ExtendsAll(Ordinary):
+    extend_if = f"status = 'running' AND EXISTS (SELECT 1 FROM jobs WHERE {Ordinary.held})"
+
+
+class ExtendsInMilliseconds(Ordinary):
+    extension_s = "60 + 999 * :now"
+
+
+class SilentAndExtendHasNoFence(Silent, ExtendChecksOnlyTheStatus):
+    pass
+
+
+class PurgesWaitingJobs(Ordinary):
+    def sweep(self):
+        super().sweep()
+        self.run("DELETE FROM jobs WHERE born + 3600 < :now")
+
+
+class SweepGrantsOneMore(Ordinary):
+    after_expiry = "CASE WHEN attempts > 3 THEN 'dead' ELSE 'queued' END"
 
 
 # Mistakes that need a race or a fault
@@ -284,6 +413,36 @@ class ChecksThenNacks(Ordinary):
 
     def nack(self, job):
         return self.run(f"SELECT 1 FROM jobs WHERE {self.held}", job).fetchall() and super().nack(job)
+
+
+class FencesByWorkerButChecksThenNacks(ChecksThenNacks):
+    held = ack_if = extend_if = FencesByWorker.ack_if
+
+
+class FencesByWorkerAndParksInNack(FencesByWorker):
+    def nack(self, job):
+        if not self.run(f"UPDATE jobs SET status = 'moving' WHERE {self.nack_if}", job).rowcount:
+            return False
+        return self.run(f"UPDATE jobs SET status = {self.requeued}, due = :now WHERE id = :id", job).rowcount
+
+
+class BuriesInTwoSteps(Ordinary):
+    """Only the last attempt takes a second statement, and a kill before that grants another."""
+
+    requeued = "'queued'"
+
+    def nack(self, job):
+        is_accepted = super().nack(job)
+        if is_accepted and job.token >= 3:
+            self.run("UPDATE jobs SET status = 'dead' WHERE id = :id AND status = 'queued'", job)
+        return is_accepted
+
+
+class RevivesInSequenceAndInARace(NackRevivesItsOwnJob):
+    def sweep(self):
+        for (job_id,) in self.run(f"SELECT id FROM jobs WHERE {self.expired}").fetchall():
+            sql = f"UPDATE jobs SET status = {self.after_expiry} WHERE id = {job_id} AND until < :now"
+            self.run(sql)
 
 
 class SweepParksJobs(Ordinary):

@@ -1,6 +1,7 @@
 """``QueueGuarantees`` on real queues. The rules themselves are tested in ``tests/model/test_queue_judge.py``."""
 
 import json
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -17,18 +18,26 @@ from tests.gate.queues import leased
 pytestmark = pytest.mark.integration
 slow = pytest.mark.slow
 
+QUICK = RunSettings(effort=0.01)
 USUAL = "a lease of 60 s, a backoff of 5 s, 3 attempts"
+LOST_LEASE = ["one-holder", "holder-accepted"]
 CORRECT = {
     leased.Ordinary: USUAL,
     leased.AcceptsLateAcks: USUAL,
     leased.Silent: USUAL,
-    leased.Raises: USUAL,
+    leased.Raises: f"{USUAL}, claim() raises Empty if there is no job",
     leased.ChangesTickets: USUAL,
     leased.FencesByWorker: USUAL,
     leased.RunsOneJobAtATime: USUAL,
     leased.DelaysNewJobs: USUAL,
     leased.TellsWhetherItRetries: USUAL,
     leased.SweepsInClaim: USUAL,
+    leased.WaitsForAJob: USUAL,
+    leased.TakesOneJobPerHandle: USUAL,
+    leased.LateAckWorksAndRaises: USUAL,
+    leased.CountsInItsTickets: USUAL,
+    leased.RecoversOrphansSlowly: USUAL,
+    leased.SweepsAfterAGracePeriod: "a lease of 60 s, the job is back after 120 s, a backoff of 5 s, 3 attempts",
     leased.ExtendsByLess: "a lease of 60 s, 10 s after an extend, a backoff of 5 s, 3 attempts",
     leased.Expires: "a lease of 5 s, a backoff of 5 s, 3 attempts, a job expires after 600 s",
     leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
@@ -47,6 +56,10 @@ def python(*arguments, directory=None):
     return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
 
 
+def function_of(result):
+    return result.finding.diagnostic.location.function.split(".")[-1]
+
+
 def named(cls):
     return getattr(cls, "__name__", None)
 
@@ -54,8 +67,9 @@ def named(cls):
 @slow
 @pytest.mark.parametrize("cls", CORRECT, ids=named)
 def test_a_correct_queue_is_measured_and_passes(cls, tmp_path):
-    with Runner(leased.check_file(tmp_path, cls)) as runner:
+    with Runner(leased.check_file(tmp_path, cls, "expires_s=600" if cls is leased.Expires else "")) as runner:
         assert runner.guarantees.measured == CORRECT[cls]
+        assert runner.guarantees.searched.startswith("all ")
         assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
 
 
@@ -72,15 +86,25 @@ def test_a_correct_queue_is_measured_and_passes(cls, tmp_path):
         (leased.AcceptsLateAcks, "require='stale-ack'", {"stale-ack": "ack"}),
         (leased.SweepRevives, "", {"ack-is-final": "sweep"}),
         (leased.SweepIgnoresExtensions, "", {"extend-holds": "sweep"}),
-        (leased.SweepTakesLiveLeases, "", {"one-holder": "sweep", "holder-accepted": "ack"}),
+        (leased.SweepTakesLiveLeases, "", {"one-holder": "sweep", "holder-accepted": "sweep"}),
         (leased.RetriesCrashesForever, "", {"crash-uses-attempt": "sweep"}),
         (leased.NeverRecovers, "", {"no-job-lost": "take"}),
         (leased.NackDropsTheJob, "", {"no-job-lost": "nack"}),
-        (leased.NackDropsTheJob, "attempts=1", {}),
-        (leased.ReusesIds, "", {"no-job-lost": "ack"}),
+        (leased.GivesOneAttempt, "attempts=1", {}),
+        (leased.ReusesIds, "", {"no-job-lost": "ack", "holder-accepted": "ack"}),
+        (leased.SweepBuriesTheLastAttempt, "", dict.fromkeys(["holder-accepted", "extend-holds"], "sweep")),
+        (leased.SweepReleasesAllIfOneHasExpired, "", dict.fromkeys([*LOST_LEASE, "extend-holds"], "sweep")),
+        (leased.DeadJobBlocks, "", {"no-job-lost": "take"}),
+        (leased.ClaimTakesAll, "", {"no-job-lost": "take"}),
+        (leased.LeaseCountsFromThePut, "", dict.fromkeys(LOST_LEASE, "take")),
+        (leased.NackReleasesAll, "", dict.fromkeys(LOST_LEASE, "nack")),
+        (leased.NackRevivesItsOwnJob, "", {"ack-is-final": "nack"}),
+        (leased.ExtendsAll, "", {"lease-ends": "extend"}),
+        (leased.ExtendsInMilliseconds, "waive='fence'", {"no-job-lost": "extend"}),
+        (leased.SilentAndExtendHasNoFence, "", {"stale-extend": "extend"}),
         (leased.Ordinary, "lease_s=60, attempts=3, require='stale-ack'", {}),
         (leased.Ordinary, "attempts=2", {"as-stated": "nack"}),
-        (leased.Ordinary, "attempts=4", {"no-job-lost": "nack"}),
+        (leased.Ordinary, "attempts=4", {"no-job-lost": "sweep"}),
         (leased.Ordinary, "lease_s=30", {"as-stated": "sweep"}),
     ],
     ids=named,
@@ -88,13 +112,82 @@ def test_a_correct_queue_is_measured_and_passes(cls, tmp_path):
 def test_a_mistake_breaks_its_guarantees_and_no_others(cls, options, culprits, tmp_path):
     with Runner(leased.check_file(tmp_path, cls, options)) as runner:
         problems = problems_of(runner, [each for each in runner.checks if each.technique in ("guarantees", "programs")])
-    findings = {result.finding.diagnostic.guarantee: result.finding for result in problems.values()}
-    assert {name: finding.diagnostic.location.function.split(".")[-1] for name, finding in findings.items()} == culprits
-    assert problems.keys() == {f"guarantees[{name}]" for name in culprits}
-    for name, finding in findings.items():
-        assert finding.reproduction is Reproduction.CONFIRMED
-        is_advice = name == "crash-uses-attempt"
-        assert problems[f"guarantees[{name}]"].status is (Status.WARNING if is_advice else Status.FAILED)
+    found = {(each.finding.diagnostic.guarantee, function_of(each)) for each in problems.values()}
+    assert found == set(culprits.items())
+    assert {re.sub(r" \d\]", "]", name) for name in problems} == {f"guarantees[{name}]" for name in culprits}
+    for result in problems.values():
+        assert result.finding.reproduction is Reproduction.CONFIRMED
+        is_advice = result.finding.diagnostic.guarantee == "crash-uses-attempt"
+        assert result.status is (Status.WARNING if is_advice else Status.FAILED)
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "name", "message", "remedy"),
+    [
+        (leased.ReusesIds, "no-job-lost", "an old ticket of 'a' fits 'b'", "AUTOINCREMENT"),
+        (leased.DeadJobBlocks, "no-job-lost", "an earlier job is in its way", "skip a job"),
+        (leased.ClaimTakesAll, "no-job-lost", "without ever having been handed out", "take only the job"),
+        (leased.NackReleasesAll, "one-holder", "nack() for 'a' also changes 'b'", "only the job of its ticket"),
+        (leased.ExtendsInMilliseconds, "no-job-lost", "is never handed out again", "in the unit"),
+    ],
+    ids=named,
+)
+def test_the_message_and_the_help_fit_the_cause(cls, name, message, remedy, tmp_path):
+    with Runner(leased.check_file(tmp_path, cls)) as runner:
+        diagnostic = runner.run(Check("guarantees", name)).finding.diagnostic
+    assert message in diagnostic.message
+    assert remedy in diagnostic.help
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "options", "part", "function", "message"),
+    [
+        (leased.PurgesWaitingJobs, "", "expiry", "sweep", "vanishes after 3600 s"),
+        (leased.ExtendsByLess, "lease_s=60", "extension", "extend", "lasts only 10 s after an extend"),
+        (leased.NackDropsTheJob, "attempts=1", "crash attempts", "sweep", "workers die gets 3 attempts"),
+        (leased.SweepGrantsOneMore, "attempts=3", "crash attempts", "sweep", "workers die gets 4 attempts"),
+    ],
+    ids=named,
+)
+def test_what_only_a_measurement_excuses_is_a_warning(cls, options, part, function, message, tmp_path):
+    with Runner(leased.check_file(tmp_path, cls, options), QUICK) as runner:
+        problems = problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"])
+    ((name, result),) = problems.items()
+    assert (name, result.status, function_of(result)) == (f"guarantees[{part}]", Status.WARNING, function)
+    assert message in result.message
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+@slow
+def test_a_search_that_is_cut_short_says_so(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.Ordinary), QUICK) as runner:
+        assert re.fullmatch(r"\d+ states .*; cut short with \d+ moves left, .*", runner.guarantees.searched)
+
+
+@slow
+def test_a_queue_that_says_nothing_is_not_credited_with_its_answers(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.Silent)) as runner:
+        assert runner.guarantees.untried["holder-accepted"] == "no function says whether it has accepted a ticket"
+        assert runner.run(Check("guarantees", "holder-accepted")).status is Status.SKIPPED
+
+
+@slow
+def test_a_sequential_breach_does_not_hide_a_race_that_breaks_the_same_guarantee(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.RevivesInSequenceAndInARace)) as runner:
+        assert runner.guarantees.broken == ["ack-is-final"]
+        result = runner.run(Check("interleave", "sweep"))
+    assert (result.finding.diagnostic.guarantee, function_of(result)) == ("ack-is-final", "sweep")
+    assert not result.finding.without_fault
+
+
+@slow
+def test_a_kill_meets_the_last_attempt(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.BuriesInTwoSteps, "attempts=3"), QUICK) as runner:
+        assert runner.guarantees.broken == []
+        result = runner.run(Check("kill", "nack"))
+    assert result.finding.diagnostic.guarantee == "as-stated"
 
 
 @slow
@@ -110,6 +203,8 @@ def test_a_lease_that_is_shorter_than_stated_gives_a_job_two_holders(tmp_path):
         (leased.ClaimsInTwoSteps, Check("interleave", "claim"), "one-holder"),
         (leased.SweepsInTwoSteps, Check("interleave", "sweep"), "one-holder"),
         (leased.ChecksThenNacks, Check("interleave", "nack"), "stale-nack"),
+        (leased.FencesByWorkerButChecksThenNacks, Check("interleave", "nack"), "stale-nack"),
+        (leased.FencesByWorkerAndParksInNack, Check("kill", "nack"), "no-job-lost"),
         (leased.SweepParksJobs, Check("kill", "sweep"), "no-job-lost"),
         (leased.SweepParksJobs, Check("power_cut", "1"), "no-job-lost"),
         (leased.SweepParksJobsAndHasNoFence, Check("kill", "sweep"), "no-job-lost"),
@@ -196,16 +291,28 @@ def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path)
         assert row in output
     assert 'if that is enough, write QueueGuarantees(waive="fence")' in output
     assert "fail() is never called, since the roles are put, " in output
+    assert re.search(r"searched: all \d+ states .* one-holder kept .*? \(\d+ sequences, no race, no kill\)", output)
 
     verdict = json.loads((tmp_path / "fencepost-results" / "verdict.json").read_text())
     assert [failure["guarantee"] for failure in verdict["failures"]] == ["stale-nack"]
     assert verdict["queues"][0]["guarantees"]["stale-nack"] == "broken"
+    assert verdict["queues"][0]["evidence"]["one-holder"]["sequence"] > 0
 
     (reproducer,) = (tmp_path / "fencepost-results").glob("reproduce_*stale_nack.py")
     assert "time.sleep" not in reproducer.read_text()
     assert python(reproducer).returncode == 1
     reproducer.write_text(reproducer.read_text().replace("NackChecksOnlyTheStatus", "Ordinary"))
     assert python(reproducer).returncode == 0
+
+
+@slow
+def test_one_line_is_one_finding(tmp_path):
+    path = leased.check_file(tmp_path, leased.NackChecksOnlyTheId, "require='fence'")
+    run = python("-m", "fencepost", "gate", path.name, "-k", "guarantees", directory=tmp_path)
+    output = " ".join(run.stdout.split())
+    assert "found: 1 bug" in output
+    assert "the same line also breaks stale-nack" in output
+    assert 'require="fence" has no effect' in output
 
 
 ON_REDIS = """
@@ -238,7 +345,7 @@ def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
 def test_chaos_says_which_guarantees_it_leaves_out(tmp_path):
     path = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus)
     run = python("-m", "fencepost", "chaos", path.name, "--minutes", "0.01", "--technique", "kill", directory=tmp_path)
-    assert "stale-nack is broken even without a fault, so it is not checked here" in " ".join(run.stdout.split())
+    assert "stale-nack is broken even without a fault, which is excused here" in " ".join(run.stdout.split())
 
 
 @slow

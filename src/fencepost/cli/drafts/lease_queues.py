@@ -38,7 +38,8 @@ from fencepost.cli.drafts.unfinished import OPEN_TODO, UnfinishedDraft, comment,
 from fencepost.gate.engine.calling import MESSAGE_WIDTH
 from fencepost.gate.report.draft import print_progress
 from fencepost.gate.runner.loading import loaded_target
-from fencepost.model.queue_guarantees import TICKET_ROLES, Role
+from fencepost.model.conventions import Answer
+from fencepost.model.queues.roles import ACK, CLAIM, EXTEND, NACK, PUT, ROLES, SWEEP, Role, Takes
 
 SEARCH_LIMIT_S = 20
 JOB = "first-job"
@@ -52,16 +53,6 @@ HEADER = '''\
 
 open() returns the queue, and every other function has a role in QueueGuarantees.
 """'''
-ANSWER = "Return True if the queue accepts that, False if it refuses, and None if it does not say."
-TODOS = {
-    Role.PUT: "add `job`, which is a short string.",
-    Role.CLAIM: "take a job without waiting. Return None if there is none, or else the string that was put and a "
-    "ticket, which is any object. Note that timeout=0 means 'forever' in some packages.",
-    Role.ACK: f"report that the job is done. {ANSWER}",
-    Role.NACK: f"if the queue can, give the job back for another attempt. {ANSWER}",
-    Role.EXTEND: f"if the queue can, renew the lease. {ANSWER}",
-    Role.SWEEP: "if expired leases need periodic work, do all of it once.",
-}
 
 T = TypeVar("T")
 
@@ -111,10 +102,10 @@ class QueueDraft:
         return UnfinishedDraft(problem, HEADER.format(name=self.base.name), self._body(is_finished=False), skipped={})
 
     def _body(self, *, is_finished: bool) -> str:
-        sections = [self.base.opener if Role.PUT in self.functions else f"{OPEN_TODO}\n{self.base.opener}"]
+        sections = [self.base.opener if PUT in self.functions else f"{OPEN_TODO}\n{self.base.opener}"]
         if self.base.setup:
-            sections.append(self.base.setup if Role.PUT in self.functions else commented_out(self.base.setup))
-        for role in Role:
+            sections.append(self.base.setup if PUT in self.functions else commented_out(self.base.setup))
+        for role in ROLES.values():
             if role in self.functions:
                 sections.append(self.functions[role])
             elif role in self.problems or not is_finished:
@@ -125,15 +116,15 @@ class QueueDraft:
 
     def _todo(self, role: Role) -> str:
         """Return the likeliest function as a comment, since the gate would call it without a sandbox."""
-        lines = [comment(f"TODO: {TODOS[role]}")]
+        lines = [comment(f"TODO: {role.contract}")]
         if role in self.problems:
             lines.append(comment(f"This guess does not work: {self.problems[role]}"))
         call = next(calls_for(role, self.base, self.parts_for(role)), PLACEHOLDER)
-        function = _claim(call, _Shape(".payload")) if role is Role.CLAIM else _function(role, call)
+        function = _claim(call, _Shape(".payload")) if role is CLAIM else _function(role, call)
         return "\n".join([*lines, commented_out(function)])
 
     def parts_for(self, role: Role) -> Parts:
-        return (self.parts or {"": ""}) if role in TICKET_ROLES else {}
+        return (self.parts or {"": ""}) if role.takes is Takes.TICKET else {}
 
 
 def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, inbox: Inbox) -> QueueDraft | None:
@@ -150,7 +141,7 @@ def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, 
             failures.append((draft, error))
         else:
             return draft
-        has_right_opener = Role.CLAIM in draft.functions and not draft.base.setup  # a setup may store nothing
+        has_right_opener = CLAIM in draft.functions and not draft.base.setup  # a setup may store nothing
         if has_right_opener or time.monotonic() > deadline:
             break
     if isinstance(subject, type) and not constructions(subject):
@@ -187,17 +178,17 @@ class _Search:
     def run(self) -> None:
         """Raise ``ConfigError`` if a required role stays open."""
         self._experiments.run("", lambda _client: None)  # no role is to blame if open() fails
-        self._require(Role.PUT, self._try_put)
-        self._require(Role.CLAIM, self._try_claim)
-        if not self._find(Role.SWEEP, self._try_sweep):
+        self._require(PUT, self._try_put)
+        self._require(CLAIM, self._try_claim)
+        if not self._find(SWEEP, self._try_sweep):
             self._back_at_s = self._run({}, partial(_time_of_return, has_sweep=False))
         if self._back_at_s == NEVER:
             self._needs_restart = True
             if self._run({}, partial(_time_of_return, has_sweep=False, reopens=True)) == NEVER:
                 raise ConfigError("a job that is not acknowledged does not come back within a day; write sweep()")
-        self._require(Role.ACK, partial(self._try_on_ticket, Role.ACK))
-        self._find(Role.NACK, partial(self._try_on_ticket, Role.NACK))
-        self._find(Role.EXTEND, partial(self._try_on_ticket, Role.EXTEND))
+        self._require(ACK, partial(self._try_on_ticket, ACK))
+        self._find(NACK, partial(self._try_on_ticket, NACK))
+        self._find(EXTEND, partial(self._try_on_ticket, EXTEND))
 
     def _require(self, role: Role, attempt: Callable[[str], str]) -> None:
         if not self._find(role, attempt):
@@ -224,19 +215,19 @@ class _Search:
         return self._experiments.run("\n".join([*self._draft.imports, *_tools(source), source]), experiment)
 
     def _try_put(self, call: str) -> str:
-        function = _function(Role.PUT, call)
-        self._run({Role.PUT: function}, lambda client: client.call(Role.PUT, JOB))
+        function = _function(PUT, call)
+        self._run({PUT: function}, lambda client: client.call(PUT.name, JOB))
         return function
 
     def _try_claim(self, call: str) -> str:
-        shape = self._run({Role.CLAIM: _function(Role.CLAIM, call)}, _shape_of_claim)
+        shape = self._run({CLAIM: _function(CLAIM, call)}, _shape_of_claim)
         self._draft.parts = shape.parts
         self._draft.imports = [shape.error_import] if shape.error_import else []
         return _claim(call, shape)
 
     def _try_sweep(self, call: str) -> str:
-        function = _function(Role.SWEEP, call)
-        self._back_at_s = self._run({Role.SWEEP: function}, partial(_time_of_return, has_sweep=True))
+        function = _function(SWEEP, call)
+        self._back_at_s = self._run({SWEEP: function}, partial(_time_of_return, has_sweep=True))
         if self._back_at_s == NEVER:
             raise ConfigError("sweep() does not bring back a job whose lease has ended")
         return function
@@ -244,30 +235,30 @@ class _Search:
     def _try_on_ticket(self, role: Role, call: str) -> str:
         function = _function(role, call)
         # An extend comes at the last time at which the lease was seen to last, so that it makes a difference.
-        at_s = self._back_at_s // 2 if role is Role.EXTEND and not self._needs_restart else 0
-        has_sweep = Role.SWEEP in self._draft.functions
-        reopens = self._needs_restart and role is Role.ACK  # a restart would hide the effect of a nack
+        at_s = self._back_at_s // 2 if role is EXTEND and not self._needs_restart else 0
+        has_sweep = SWEEP in self._draft.functions
+        reopens = self._needs_restart and role is ACK  # a restart would hide the effect of a nack
         experiment = partial(_time_of_return, has_sweep=has_sweep, reopens=reopens, role=role, at_s=at_s)
         back_at_s = self._run({role: function}, experiment)
         if back_at_s == self._back_at_s and not reopens:
             raise ConfigError(f"{role}() does not change when the job comes back")
-        if (back_at_s == NEVER) != (role is Role.ACK):
+        if (back_at_s == NEVER) != (role is ACK):
             raise ConfigError(f"the job {'never comes' if back_at_s == NEVER else 'comes'} back after {role}()")
-        if role is Role.EXTEND and back_at_s < self._back_at_s:
+        if role is EXTEND and back_at_s < self._back_at_s:
             raise ConfigError("extend() shortens the lease")
         return function
 
 
 def _shape_of_claim(client: Client) -> _Shape:
     """Put a job, and claim twice: once to find it, and once to see what happens if there is none."""
-    client.call(Role.PUT, JOB)
-    claimed = client.call(Role.CLAIM)
+    client.call(PUT.name, JOB)
+    claimed = client.call(CLAIM.name)
     payload = _payload_in(claimed)
     if payload is None:
         raise ConfigError(f"claim() does not return the job that was put, but {shorten(repr(claimed), MESSAGE_WIDTH)}")
     shape = _Shape(payload, parts={accessor: name for accessor, name, _ in _parts(claimed)})
     try:
-        nothing = client.call(Role.CLAIM)
+        nothing = client.call(CLAIM.name)
     except CallFailed as failure:
         error = type(failure.__cause__)
         shape.error = error.__name__
@@ -311,33 +302,29 @@ def _time_of_return(
     client: Client, *, has_sweep: bool, reopens: bool = False, role: Role | None = None, at_s: float = 0
 ) -> float:
     """Put a job and claim it, call ``role`` after ``at_s``, and return when the job can be claimed again."""
-    client.call(Role.PUT, JOB)
-    claimed = client.call(Role.CLAIM)
+    client.call(PUT.name, JOB)
+    claimed = client.call(CLAIM.name)
     if not claimed:
         raise ConfigError("claim() does not always find the job that was put")
     for previous_s, time_s in itertools.pairwise((0, *TIMES_S)):
         client.wait(time_s - previous_s)
         if role and time_s == at_s:
-            answer = client.call(role, claimed[1])
+            answer = client.call(role.name, claimed[1])
             if answer is not None and not answer:
                 raise ConfigError(f"{role}() returns {answer!r} for a job that was just claimed")
         if reopens:
             client.reopen()
         if has_sweep:
-            client.call(Role.SWEEP)
-        if client.call(Role.CLAIM):
+            client.call(SWEEP.name)
+        if client.call(CLAIM.name):
             return time_s
     return NEVER
 
 
 def _function(role: Role, call: str) -> str:
     """Return the source of a function that only makes this call."""
-    if role is Role.PUT:
-        return function_source(f"put({HANDLE}, job)", call)
-    if role is Role.SWEEP:
-        return function_source(f"sweep({HANDLE})", call)
-    parameters = HANDLE if role is Role.CLAIM else f"{HANDLE}, ticket"
-    return function_source(f"{role}({parameters})", f"return {call}")
+    body = call if role.answer is Answer.NOTHING else f"return {call}"
+    return function_source(f"{role}({', '.join(role.takes.value)})", body)
 
 
 def _claim(call: str, shape: _Shape) -> str:

@@ -27,23 +27,13 @@ from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument, server_of
 from fencepost.gate.target.source import WORD
-from fencepost.model.queue_guarantees import REQUIRED_ROLES, Role
+from fencepost.model.queues.roles import ACK, CLAIM, NACK, PUT, ROLES, SWEEP, VAGUE_ACKS, Role
 
 HANDLE = "queue"
 LEASE_S = 30
 MAX_CALLS = 16  # to try for one method; enough for two parameters, and a ticket with four parts
 
-VAGUE_ACKS = ("delete", "release", "remove")
-"""A cache or a plain FIFO has these, too."""
 CLEAR_CLAIMS = {"claim", "dequeue", "lease", "reserve"}
-VERBS = {
-    Role.PUT: ("enqueue", "put", "push", "submit", "add", "send", "publish"),
-    Role.CLAIM: ("claim", "lease", "reserve", "dequeue", "receive", "read", "take", "acquire", "fetch", "get", "pop"),
-    Role.ACK: ("ack", "acknowledge", "complete", "completed", "done", "finish", "succeed", *VAGUE_ACKS),
-    Role.NACK: ("nack", "retry", "requeue", "reschedule", "release", "fail", "failed", "reject", "visibility", "vt"),
-    Role.EXTEND: ("extend", "heartbeat", "renew", "touch", "visibility", "vt"),
-    Role.SWEEP: ("sweep", "reap", "reclaim", "recover", "expired", "expire", "stale", "stalled", "timeouts"),
-}
 FILLERS = {"as", "change", "item", "job", "lease", "mark", "message", "next", "one", "set", "task", "timeout"}
 """The words that a name may have besides its verb, as in ``claim_next_job``. That of a sweeper may have any."""
 LEASE_WORDS = {"ack", "acknowledge", "claim", "heartbeat", "lease", "nack", "requeue", "visibility", "vt"}
@@ -96,7 +86,7 @@ def _assigned_claims(cls: type) -> list[Method]:
     instructions = dis.get_instructions(constructor) if inspect.isfunction(constructor) else ()
     names = {each.argval for each in instructions if each.opname == "STORE_ATTR"}
     # `self.lease = 30` is a setting.
-    return [Method(HANDLE, name, [], HANDLE) for name in VERBS[Role.CLAIM] if name in names and name != "lease"]
+    return [Method(HANDLE, name, [], HANDLE) for name in CLAIM.verbs if name in names and name != "lease"]
 
 
 def _own_opener(module: ModuleType) -> str:
@@ -112,9 +102,9 @@ def _own_opener(module: ModuleType) -> str:
 def methods_for(role: Role, draft: Draft) -> list[Method]:
     """Return the methods whose names and parameters fit a role."""
     found = []
-    for verb, method in itertools.product(VERBS[role], draft.offered):
+    for verb, method in itertools.product(role.verbs, draft.offered):
         words = _words(method.name)
-        is_named = verb in words and (role is Role.SWEEP or words <= {verb, *FILLERS})
+        is_named = verb in words and (role is SWEEP or words <= {verb, *FILLERS})
         if is_named and _can_fill(role, method, draft) and method not in found:
             found.append(method)
     return found
@@ -122,7 +112,7 @@ def methods_for(role: Role, draft: Draft) -> list[Method]:
 
 def may_be_lease_queue(draft: Draft) -> bool:
     """Return whether an experiment is worthwhile, as for a class with ``put(item)``, ``pop()`` and ``delete(id)``."""
-    return all(methods_for(role, draft) for role in REQUIRED_ROLES)
+    return all(methods_for(role, draft) for role in ROLES.values() if role.is_required)
 
 
 def is_surely_lease_queue(draft: Draft) -> bool:
@@ -130,7 +120,7 @@ def is_surely_lease_queue(draft: Draft) -> bool:
     names = [method.name for method in draft.offered]
     names += [parameter.name for method in draft.offered for parameter in method.parameters]
     signs = [
-        any(_words(method.name).isdisjoint(VAGUE_ACKS) for method in methods_for(Role.ACK, draft)),
+        any(_words(method.name).isdisjoint(VAGUE_ACKS) for method in methods_for(ACK, draft)),
         any(_words(name) & LEASE_WORDS for name in names),
         QUEUE_NAME.search(draft.name) is not None,
     ]
@@ -160,9 +150,9 @@ def _argument(parameter: Parameter, value: str) -> str:
 
 def _can_fill(role: Role, method: Method, draft: Draft) -> bool:
     """Return whether a method takes a job or a ticket if its role has one. So ``get(key)`` is no claim."""
-    if role is Role.CLAIM and QUEUE_NAME.search(draft.name) and _words(method.name) & CLEAR_CLAIMS:
+    if role is CLAIM and QUEUE_NAME.search(draft.name) and _words(method.name) & CLEAR_CLAIMS:
         return True  # as in WorkQueue.reserve(pool_id)
-    if role in (Role.CLAIM, Role.SWEEP):
+    if role in (CLAIM, SWEEP):
         return not any(map(is_required, _free_parameters(role, method)))
     return bool(_free_parameters(role, method))
 
@@ -175,10 +165,10 @@ def _values(role: Role, method: Method, parameter: Parameter, parts: Parts) -> S
     """Return the source of each value to try. An empty one leaves the parameter out."""
     if parameter.name == method.takes_handle:
         return [HANDLE]
-    is_main = role not in (Role.CLAIM, Role.SWEEP) and parameter is _main_parameter(role, method)
+    is_main = role not in (CLAIM, SWEEP) and parameter is _main_parameter(role, method)
     if parameter.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
         return [PLACEHOLDER if is_main else ""]
-    if role is Role.PUT and is_main:
+    if role is PUT and is_main:
         return PAYLOADS
     if parameter.name in NON_BLOCKING_ARGUMENTS and parameter.name != "timeout":
         return ["False"]
@@ -195,7 +185,7 @@ def _values(role: Role, method: Method, parameter: Parameter, parts: Parts) -> S
 
 
 def _optional_values(role: Role, parameter: Parameter, named: Sequence[str]) -> Sequence[str]:
-    if role is Role.CLAIM and parameter.name == "timeout":
+    if role is CLAIM and parameter.name == "timeout":
         return ["", "1"]  # never 0, which means "forever" in some packages
     if _words(parameter.name) & FENCE_WORDS:  # done(id, claim_id=None) refuses a stale worker only if it is told
         return [*named[:1], ""]
@@ -215,9 +205,9 @@ def _usual_value(role: Role, parameter: Parameter) -> str:
     if "now" in words:
         return "int(time.time() * 1000)" if is_in_ms else "time.time()"
     types = options_of(parameter.annotation)
-    is_ticket = words & FENCE_WORDS or (words == {"lease"} and role is not Role.CLAIM and int not in types)
+    is_ticket = words & FENCE_WORDS or (words == {"lease"} and role is not CLAIM and int not in types)
     if words & DURATION_WORDS and not is_ticket:  # lease_s is a duration, but lease_id and ack(lease) are not
-        seconds = 0 if role is Role.NACK else LEASE_S
+        seconds = 0 if role is NACK else LEASE_S
         if timedelta in types:
             return f"datetime.timedelta(seconds={seconds})"
         return str(seconds * 1000 if is_in_ms else seconds)

@@ -2,19 +2,24 @@
 
 import contextlib
 import signal
+from collections import Counter
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
 from fencepost.base.text import shorten
+from fencepost.drivers.files.calls import FileVerb
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.pickling import Unpicklable, pickled_copy
 from fencepost.gate.engine.session import Session
+from fencepost.gate.violations.faults import KilledAt
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.storage.interception.failpoints import Failpoint, FailpointKind
+from fencepost.program.file_patch import file_operations
+from fencepost.program.turns import STATEMENT
+from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.storage.interception.tracing import record_fault
 
 FAILPOINT_WIDTH = 60
@@ -29,6 +34,14 @@ class _Finished:
 
 @dataclass(frozen=True)
 class _Dying:
+    trace: CallTrace
+
+
+@dataclass(frozen=True)
+class Death:
+    """The last message of ``call_or_die``."""
+
+    fault: KilledAt
     trace: CallTrace
 
 
@@ -60,6 +73,31 @@ def die_at(failpoint: Failpoint, pipe: Connection, trace: CallTrace) -> None:
     record_kill(failpoint)
     pipe.send(_Dying(trace))
     signal.raise_signal(signal.SIGKILL)
+
+
+def call_or_die(session: Session, call: Call, number: int, pipe: Connection) -> Operation:
+    """In a process with an open handle: make the call, and die before its statement or file operation of this number.
+
+    These are the points at which the tool ``in_turns`` can kill a process.
+    """
+    trace = CallTrace()
+    counts: Counter[str] = Counter()
+
+    def reach(name: str) -> None:
+        if name == FileVerb.STAT.value:  # it changes nothing, and resolving a path takes one for each directory
+            return
+        counts[name] += 1
+        if counts.total() > number:
+            record_fault(Trigger.KILL, "killed by SIGKILL")
+            pipe.send(Death(KilledAt(f"{name} {counts[name]}"), trace))
+            signal.raise_signal(signal.SIGKILL)
+
+    def pass_failpoint(failpoint: Failpoint) -> None:
+        if failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
+            reach(STATEMENT)
+
+    with on_failpoint(pass_failpoint), file_operations(reach):
+        return session.invoker.call(call, trace=trace)
 
 
 def record_kill(failpoint: Failpoint) -> None:

@@ -77,9 +77,7 @@ def _diagnose(evidence: TrialEvidence, counterfactuals: Counterfactuals, target:
 
 
 def _diagnose_by_rules(evidence: TrialEvidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
-    conclusion = _conclude(evidence, counterfactuals)
-    if evidence.violation.guarantee:
-        conclusion = with_culprit(conclusion, evidence, evidence.violation.guarantee)
+    conclusion = with_culprit(_conclude(evidence, counterfactuals), evidence)
     statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
     locator = Locator(target.module.__file__, statements)
     difference = difference_of(evidence, counterfactuals)

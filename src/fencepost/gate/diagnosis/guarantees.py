@@ -1,4 +1,4 @@
-"""Puts a violation into the words of the queue's guarantee that it breaks."""
+"""Puts a violation into the words of the guarantee that it breaks."""
 
 from dataclasses import replace
 
@@ -7,31 +7,23 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.diagnosis.evidence import Conclusion, TrialEvidence
 from fencepost.gate.diagnosis.phrases import condition, joined, subject
 from fencepost.gate.diagnosis.symptoms import last_stack
-from fencepost.model.queue_guarantees import FENCE, FENCED, WITHOUT_A_FENCE, Guarantee
+from fencepost.model.conventions import Guarantee
 
 
-def with_culprit(conclusion: Conclusion, evidence: TrialEvidence, guarantee: Guarantee) -> Conclusion:
-    """Without a fault or a race, point to the likeliest call, since the wrong result often comes later.
-
-    In ``claim(); ack(t1); sweep(); claim()``, the last claim returns a job that is done, but the sweep has revived it.
-    """
-    if conclusion.trigger is not Trigger.NONE:
-        return conclusion
-    for role in guarantee.suspects:
-        if calls := [call for call in evidence.calls if call.operation.call.function == role]:
-            return replace(conclusion, stack=last_stack(calls[-1]), calls=[calls[-1]])
-    return conclusion
+def with_culprit(conclusion: Conclusion, evidence: TrialEvidence) -> Conclusion:
+    """Point to the write that has done the harm, if that is known. The wrong result often comes later."""
+    culprit = evidence.violation.culprit
+    call = evidence.call_of(culprit) if culprit else None
+    return replace(conclusion, stack=call.error_stack or last_stack(call), calls=[call]) if call else conclusion
 
 
 def as_breach(diagnostic: Diagnostic, evidence: TrialEvidence, guarantee: Guarantee) -> Diagnostic:
     """Name the guarantee. If the diagnostic has found a specific cause, keep that as a note, along with its help."""
     has_cause = not diagnostic.kind.is_general
     notes = [f"the cause: {diagnostic.message}"] if has_cause else []
-    notes += diagnostic.notes
-    if guarantee in FENCED:
-        notes.append(f'{WITHOUT_A_FENCE}; if that is enough, write QueueGuarantees(waive="{FENCE}")')
-    elif guarantee.can_be_waived and diagnostic.trigger is Trigger.NONE:
-        notes.append(f'if the queue does this by design, write QueueGuarantees(waive="{guarantee.name}")')
+    notes += [*diagnostic.notes, *evidence.violation.notes]
+    if guarantee.waiver and (diagnostic.trigger is Trigger.NONE or guarantee.is_often_waived):
+        notes.append(guarantee.waiver)
     return replace(
         diagnostic,
         kind=Kind.BROKEN_GUARANTEE,

@@ -26,7 +26,7 @@ from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_EPISODES = 5
-MAX_EPISODES_OF_QUEUE = 14  # enough to tell how a worker became stale, and what it then did
+MAX_EPISODES_OF_QUEUE = 18  # enough to tell how a worker became stale, and what it then did
 MAX_DETAILED_IN_SEQUENCE = 2  # without a fault or a race, any of the last calls may be the one with the bug
 MAX_STEPS = 10  # of one call
 MAX_PROBES = 3
@@ -98,6 +98,7 @@ class _Builder:
         self._key_steps = set(conclusion.steps)
         self._opens_race = evidence.has_scheduled_open or evidence.fails_to_open_concurrently
         self._stack = conclusion.stack
+        self._shows_time = evidence.violation.guarantee is not None  # its leases end with time
         self._shows_remarks = evidence.trigger is Trigger.NONE  # otherwise they only repeat what the traces show
         self._arguments = [argument for call in evidence.calls for argument in call.operation.call.arguments]
         self._detailed = {*conclusion.calls, evidence.failing, evidence.stuck}
@@ -131,6 +132,8 @@ class _Builder:
             timed += self._accesses(call)
         timed += self._effects(call)
         timed += self._faults(call)
+        if self._shows_time and operation.seconds:
+            timed.append((call.ended_ns, Entry(Role.NOTE, f"takes {operation.seconds:g} s", call.actor)))
         if event := call.preemption:
             timed.append((event.time_ns, Entry(Role.NOTE, "suspended", call.actor, self._locator.locate(event.stack))))
         if call.stuck_stack:
@@ -173,7 +176,7 @@ class _Builder:
         if traced.stopped_in_open:
             return "open()"
         is_used = any(isinstance(argument, Ticket) and argument == call.ticket for argument in self._arguments)
-        return f"{call.ticket!r} = {call}" if is_used else str(call)
+        return f"{call.ticket!r} = {call}" if is_used and traced.operation.result is not None else str(call)
 
     def _effects(self, call: TracedCall) -> list[_Timed]:
         timed: list[_Timed] = []

@@ -12,10 +12,9 @@ from fencepost.base.text import shorten
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.target.functions import Example
 from fencepost.gate.target.operations import operation_error
-from fencepost.gate.target.roles import how_to_write
 from fencepost.gate.target.target import Target
 from fencepost.model.base import LOCKED, Call, Raised, Ticket
-from fencepost.model.queue_guarantees import TICKET_ROLES, Role
+from fencepost.model.conventions import Answer
 from fencepost.storage.busy import is_busy
 
 MESSAGE_WIDTH = 100  # of an error message within a result, which must fit into a comment of the reproducer
@@ -66,9 +65,18 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
             reason = f"returns an object that raises {type(error).__name__} when it is read; return plain data instead"
             raise operation_error(target.function(call.function), reason) from error
 
-    if target.judge:
-        return _answer_of_queue(target, call, returned, tickets)
+    match target.conventions.answer_of(call.function):
+        case Answer.NOTHING:
+            return None
+        case Answer.YES_OR_NO:
+            return None if returned is None else bool(returned)
+        case Answer.NAME_AND_TICKET:
+            return _name_in(target, call, returned, tickets) if returned else None
+        case Answer.AS_RETURNED:
+            return _result_in(target, call, returned, tickets)
 
+
+def _result_in(target: Target, call: Call, returned: object, tickets: Tickets) -> object:
     if call.ticket is None or returned is None:
         return returned
     if not isinstance(returned, tuple) or len(returned) != 2:
@@ -78,15 +86,11 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     return result
 
 
-def _answer_of_queue(target: Target, call: Call, returned: object, tickets: Tickets) -> object:
-    """Reduce a result to what its role says: the name of a job, whether a ticket was accepted, or nothing."""
-    if call.function in TICKET_ROLES:
-        return None if returned is None else bool(returned)
-    if call.ticket is None or not returned:
-        return None
+def _name_in(target: Target, call: Call, returned: object, tickets: Tickets) -> object:
+    assert call.ticket
     if not isinstance(returned, tuple | list | sqlite3.Row) or len(returned) != 2:
         reason = f"returned {shorten(repr(returned), MESSAGE_WIDTH)}, but must return None or a pair (job, ticket)"
-        raise operation_error(target.function(call.function), reason, remedy=how_to_write(Role.CLAIM))
+        raise operation_error(target.function(call.function), reason, remedy=target.conventions.usage_of(call.function))
     name, tickets[call.ticket] = returned
     return normalize(name)
 

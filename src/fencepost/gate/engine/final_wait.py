@@ -34,7 +34,7 @@ class WaitCheckpoint:
 def ends_with_wait(target: Target) -> bool:
     """Return whether things can expire, and whether only a wait at the end of a trial would show that."""
     model = target.model
-    if WAIT not in model.operations or target.direct_state:
+    if WAIT not in model.operations or target.direct_state or target.conventions.inquiry(()):
         return False
     return target.is_inferred or all(probe.function != WAIT for probe in model.probes)
 

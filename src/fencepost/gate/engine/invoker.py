@@ -54,10 +54,11 @@ class Invoker:
         trace = trace or CallTrace()
         if isinstance(call, CancelledCall):
             return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)
+        started = self._clock.now()
         with self._call_log.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
             result = self._clients.handles.call(call, client, self._call_log.tickets)
         self._clients.restarts.note_call()
-        return Operation(call, result, client, trace=trace)
+        return Operation(call, result, client, trace=trace, seconds=max(0, round(self._clock.now() - started, 1)))
 
     def _wait(self, seconds: float) -> None:
         self._clock.advance(seconds)

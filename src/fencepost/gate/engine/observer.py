@@ -10,11 +10,11 @@ from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.normalization import normalize
-from fencepost.gate.engine.probes import Drain, ProbedModel, Probes
+from fencepost.gate.engine.probes import AdaptiveProbes, ProbedModel, Probes
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.target import Target
 from fencepost.model.base import Ticket
-from fencepost.model.history import Operation
+from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.model.queries import steps
 from fencepost.storage.guard.rules import guard
@@ -68,11 +68,14 @@ class Observer:
         with closing(self._clients):  # ``observe`` may have needed an event loop
             return self.observe_now(probes)
 
-    def observe_now(self, probes: Probes | None = None) -> Any:
-        """Observe without closing any handle. By default, the probes are those that take no ticket."""
+    def observe_now(self, probes: Probes | None = None, *, may_recall: bool = False) -> Any:
+        """Observe without closing any handle. By default, the probes are those that take no ticket.
+
+        With ``may_recall``, an earlier observation of the same bytes will do even on a new handle.
+        """
         probes = probes or probes_of(self._target)
         self.last_probes = []
-        key = self._cache_key(probes)
+        key = self._cache_key(probes, may_recall=may_recall)
         if key is None:
             return self._observe(probes)
         if key not in self._cache:
@@ -80,22 +83,22 @@ class Observer:
         return self._cache[key]
 
     def allowed_in(self, state: object, probes: Probes | None = None) -> Sequence[Any]:
-        """Return the observations that are correct if the model is in this state. A ``Drain`` has too many."""
+        """Return the observations that are correct in a state of the model. ``AdaptiveProbes`` have too many."""
         return allowed_observations(self._target, state, probes)
 
     def fits(self, observation: Any, states: Collection[Any], probes: Probes) -> bool:
         """Return whether an observation is correct in one of these states."""
-        if isinstance(probes, Drain):
-            return bool(final_states(probes.judge, probes.history(observation), states))
+        if isinstance(probes, AdaptiveProbes):
+            return bool(final_states(self._target.model, in_sequence(observation), states))
         for state in states:
             if (state, probes) not in self._allowed:
                 self._allowed[state, probes] = self.allowed_in(state, probes)
         return any(observation in self._allowed[state, probes] for state in states)
 
-    def _cache_key(self, probes: Probes) -> Hashable | None:
+    def _cache_key(self, probes: Probes, *, may_recall: bool) -> Hashable | None:
         """Return a key under which the observation can be cached, or None. Many trials end with the same bytes."""
         has_direct_state = self._target.direct_state is not None
-        if not (has_direct_state or self._reuse.is_active):
+        if not (has_direct_state or self._reuse.is_active or may_recall):
             return None  # a trial on new handles is the thorough one, so it really runs the code under test
         with ignoring_files():
             content = fingerprint(self._address())
@@ -122,7 +125,7 @@ class Observer:
                 return normalize(observation) if target.is_inferred else observation
         client = PROBING_CLIENT if self._reuse.is_active else 0
         self.last_probes = probes.make(self._invoker, self._call_log, client)
-        return tuple(probe.result for probe in self.last_probes)
+        return probes.observation(self.last_probes)
 
 
 def probes_of(target: Target, states: Collection[Any] = (), held: Collection[Ticket] = ()) -> Probes:
@@ -132,8 +135,8 @@ def probes_of(target: Target, states: Collection[Any] = (), held: Collection[Tic
         return Probes()
     if isinstance(model, ProbedModel):
         return model.probes_for(states or [model.empty], held)
-    if target.judge:
-        return Drain(target.judge.probes, judge=target.judge)
+    if inquiry := target.conventions.inquiry(states):
+        return AdaptiveProbes(inquiry=inquiry)
     return Probes(tuple(model.probes))
 
 

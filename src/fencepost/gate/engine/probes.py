@@ -10,9 +10,9 @@ from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.comparison import same_result
+from fencepost.model.conventions import Inquiry
 from fencepost.model.explore import Scenario
-from fencepost.model.history import Operation, in_sequence
-from fencepost.model.queue_judge import QueueJudge
+from fencepost.model.history import Operation
 
 NOT_CALLED: Final = "not called, because an earlier probe returned nothing to pass to it"
 """Takes the place of the result of a probe."""
@@ -56,6 +56,9 @@ class Probes:
         call_log.tickets = tickets
         return operations
 
+    def observation(self, operations: Sequence[Operation]) -> tuple[object, ...]:
+        return tuple(operation.result for operation in operations)
+
     def _make_one(self, call: Call, invoker: Invoker, client: int) -> Operation:
         """Tell a check from a repair. Without faults, both ``orphans()`` and ``delete_orphans()`` always return 0.
 
@@ -82,34 +85,25 @@ class Probes:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Drain(Probes):
-    """The probes of a ``QueueJudge``. Too many observations are correct to list them, so they are judged as calls."""
+class AdaptiveProbes(Probes):
+    """The probes of an ``Inquiry``. Too many observations are correct to list them, so they are judged as calls."""
 
-    judge: QueueJudge = field(compare=False)
+    inquiry: Inquiry
 
     def make(self, invoker: Invoker, call_log: CallLog, client: int = 0) -> list[Operation]:
-        """Make the calls, except for a claim right after one that has found nothing. ``client`` is the first worker."""
-        tickets = dict(call_log.tickets)
-        own = {call.ticket for call in self.calls}  # the trial may have repeated the calls of an earlier drain
-        call_log.tickets = {ticket: value for ticket, value in tickets.items() if ticket not in own}
+        """Make the calls. ``client`` is the first of their clients."""
         direction = -1 if client < 0 else 1  # the clients of the trial have no negative numbers
-        operations = []
-        is_empty = False
-        for call in self.calls:
-            if not call_log.has_tickets_for(call) or (is_empty and call.ticket):
-                operations.append(Operation(call, NOT_CALLED))
-                continue
-            worker = self.judge.worker_of(call)
-            operation = invoker.call(call, client + direction * worker)
-            operations.append(replace(operation, client=worker))
-            is_empty = call.ticket is not None and call.ticket not in call_log.tickets
+
+        def make(call: Call, number: int) -> Operation:
+            return replace(invoker.call(call, client + direction * number), client=number)
+
+        tickets = dict(call_log.tickets)
+        operations = list(self.inquiry.run(make))
         call_log.tickets = tickets
         return operations
 
-    def history(self, results: Sequence[object]) -> list[Operation]:
-        """Return the calls that were made for an observation."""
-        made = [(call, result) for call, result in zip(self.calls, results, strict=True) if result != NOT_CALLED]
-        return in_sequence(Operation(call, result, self.judge.worker_of(call)) for call, result in made)
+    def observation(self, operations: Sequence[Operation]) -> tuple[object, ...]:
+        return tuple(operations)
 
 
 class ProbedModel(Model, ABC):

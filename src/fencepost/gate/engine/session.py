@@ -1,6 +1,7 @@
 """A session holds what the trials of one check share: the storage, its snapshots, the clients and a frozen clock."""
 
 import contextlib
+from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
@@ -18,12 +19,14 @@ from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.engine.observer import Observer
 from fencepost.gate.engine.restarts import Restarts
 from fencepost.gate.engine.reuse import HandleReuse
+from fencepost.gate.engine.seating import Seating
 from fencepost.gate.engine.snapshots import NEVER_OPENED, Prefix, Snapshots
 from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.engine.threads import ClientThreads
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.violation import Layout, Violation
+from fencepost.model.base import Call, Model
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
@@ -34,6 +37,7 @@ from fencepost.schedules.actor import Backend
 class StartingPoint:
     """What the model says about the operations that lead to a scenario."""
 
+    model: Model
     history: list[Operation]
     states: set[Any]
     """The states in which these operations can leave the model. Empty if one of their results is wrong."""
@@ -66,6 +70,8 @@ class Session:
         self.restarts = Restarts(target, self.directory)
         self.trials = 0
         """How often this process has gone to the start of a scenario."""
+        self.tested: Counter[str] = Counter()
+        """By the name of a guarantee: how many trials could have broken it, and have passed."""
         self.warning: Violation | None = None
         """The first violation that was probably harmless, so that its trial went on."""
 
@@ -82,6 +88,7 @@ class Session:
         self.tasks = TaskRunner(target, self.clients, self.call_log, activity)
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.call_log)
         needs_new_handles = target.options.single_client or bool(target.recovered_parts)
+        may_reuse_handles &= target.traits.may_reuse_handles
         self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not needs_new_handles)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.call_log)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.call_log)
@@ -134,15 +141,32 @@ class Session:
         """Run a function in a fork that makes calls in this session, and may be killed in the middle of one."""
         return Fork(function, on_kill=self.activity.clear)
 
-    def go_to(self, scenario: Scenario | None) -> StartingPoint:
-        """Bring the storage to the start of a scenario, or to its initial state."""
+    def go_to(self, scenario: Scenario | None, rivals: Sequence[Call] = ()) -> StartingPoint:
+        """Bring the storage to the start of a scenario, or to its initial state. For ``rivals``, see ``Seating``."""
         self.trials += 1
         snapshot = self.snapshots.go_to(scenario)
+        if scenario and self.target.conventions.client_for(scenario.call) is not None:
+            seating = Seating(self.target, [scenario.call, *rivals])
+            self.call_log.completed = list(map(seating.seated, snapshot.operations))
         prefix = scenario.prefix if scenario else ()
-        if prefix not in self._starting_points:
+        model = self.target.model
+        start = self._starting_points.get(prefix)
+        if start is None or start.model is not model:  # a check may replace the model, to excuse what it has found
             history = in_sequence(snapshot.operations)
-            self._starting_points[prefix] = StartingPoint(history, final_states(self.target.model, history))
-        return self._starting_points[prefix]
+            start = self._starting_points[prefix] = StartingPoint(model, history, final_states(model, history))
+        return start
+
+    def make_prefix(self, scenario: Scenario, rivals: Sequence[Call] = (), first_client: int = 0) -> list[Operation]:
+        """Make the calls of a prefix on the initial state, and leave their handles open, which a snapshot cannot.
+
+        The handles are numbered from ``first_client`` on, and the operations from 0 on.
+        """
+        seating = Seating(self.target, [scenario.call, *rivals])
+        if self.target.recovered_parts:  # a later open would be a restart
+            for number in range(1 + len(rivals)):
+                self.clients.open(first_client + number)
+        calls = filter(self.call_log.has_tickets_for, scenario.prefix)
+        return [seating.seated(self.invoker.call(call, first_client + seating.client_for(call))) for call in calls]
 
     def verify_prefix(self, scenario: Scenario) -> bool:
         """Make the calls of a scenario's prefix, and return whether they lead to the state in which it starts.
@@ -158,9 +182,10 @@ class Session:
         return self._is_reachable[key]
 
     def _try_to_reach(self, scenario: Scenario) -> bool:
-        if scenario.before not in self.go_to(scenario).states:
+        states = self.go_to(scenario).states
+        if not self.target.conventions.is_exact:  # any correct results will do
+            return bool(states) and self.call_log.has_tickets_for(scenario.call)
+        if scenario.before not in states:
             return False
-        if self.target.judge:  # its states hold only what the results have said
-            return True
         probes = self.observer.probes_for([scenario.before])
         return self.observer.observe_final(probes) in self.observer.allowed_in(scenario.before, probes)

@@ -1,7 +1,6 @@
 """Brings the storage into the state in which a scenario starts, and caches a snapshot of that state."""
 
 import contextlib
-import copy
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -14,11 +13,13 @@ from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.fork import TEMPORARY_DIRECTORY
 from fencepost.gate.engine.hangs import heartbeat
 from fencepost.gate.engine.invoker import Invoker
+from fencepost.gate.engine.pickling import Unpicklable, independent_copy
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.direct_state import DirectState
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.model.base import WAIT, Call, Ticket
+from fencepost.model.conventions import TicketKind
 from fencepost.model.explore import Scenario, history_between
 from fencepost.model.history import Operation
 from fencepost.storage.time.clock import START
@@ -117,12 +118,20 @@ class Snapshots:
             if os.path.isfile(path):  # left by an earlier trial; a lock file would block this one
                 os.unlink(path)
         self._clients.restarts.note_restored(snapshot.content if snapshot.operations else None)
-        self._call_log.tickets = dict(snapshot.tickets)
-        if self._target.judge:  # a call may change its ticket, and the next trial must not see that
-            self._call_log.tickets = {ticket: _copy_of(value) for ticket, value in snapshot.tickets.items()}
+        self._call_log.tickets = self._tickets_of(snapshot)
         self._call_log.completed = list(snapshot.operations)
         self._call_log.aborted.clear()
         self._call_log.is_reproducible = True
+
+    def _tickets_of(self, snapshot: Snapshot) -> dict[Ticket, object]:
+        kind = self._target.conventions.ticket_kind
+        if kind is TicketKind.CONSTANT:
+            return dict(snapshot.tickets)
+        tickets = {}
+        for ticket, value in snapshot.tickets.items() if kind is TicketKind.PLAIN_DATA else ():
+            with contextlib.suppress(Unpicklable):
+                tickets[ticket] = independent_copy(value)
+        return tickets
 
     def go_to(self, scenario: Scenario | None) -> Snapshot:
         """Restore the snapshot in which a scenario starts, or the initial one, and return it."""
@@ -139,7 +148,8 @@ class Snapshots:
         """Return the snapshot after a prefix. Start from the longest part of it that is cached."""
         if prefix in self._by_prefix:
             return self._by_prefix[prefix]
-        cached = prefix[:-1]
+        # Restoring a part would close the handles in the middle of the prefix, which a real client does not.
+        cached = prefix[:-1] if self._target.conventions.ticket_kind is TicketKind.CONSTANT else ()
         while cached and cached not in self._by_prefix:
             cached = cached[:-1]
         self.restore(self._by_prefix[cached])
@@ -171,11 +181,3 @@ class Snapshots:
         except OSError:  # it exists only in a process that has called ``confine_to``
             return set()
         return {f"{self._temporary_directory}/{name}" for name in names}
-
-
-def _copy_of(value: object) -> object:
-    """Copy as much of an object as can be copied. It may refer to a connection or a lock."""
-    for make_copy in (copy.deepcopy, copy.copy):
-        with contextlib.suppress(Exception):
-            return make_copy(value)
-    return value

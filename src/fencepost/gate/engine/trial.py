@@ -10,7 +10,7 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.effect_oracle import AcceptedTrial
 from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, WaitCheckpoint, final_wait
-from fencepost.gate.engine.probes import NOT_CALLED, Drain, Probes
+from fencepost.gate.engine.probes import AdaptiveProbes, Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
 from fencepost.gate.results import StateRow
@@ -19,13 +19,13 @@ from fencepost.gate.violations.problems import NotLinearizable, Problem, Unreada
 from fencepost.gate.violations.timeline import FaultEvent, ProbesBegin, Remark, TimelineStep, operations_in
 from fencepost.gate.violations.violation import RecordedResult, Violation
 from fencepost.model.base import RESTART, WAIT, Call
+from fencepost.model.conventions import Guarantee
 from fencepost.model.explore import Scenario
 from fencepost.model.generated import masked
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from fencepost.model.instances import Instance
 from fencepost.model.linearizability import ANYTHING, final_states
 from fencepost.model.queries import expected_results, steps
-from fencepost.model.queue_guarantees import Guarantee
 from fencepost.storage.busy import is_busy
 from fencepost.storage.interception.failpoints import Failpoint, on_failpoint
 
@@ -38,10 +38,18 @@ class Trial:
     """Starts at the beginning of a scenario, or on an empty storage. Its ``check`` methods raise ``Violation``.
 
     With ``never_opened``, the storage does not even have its files or tables, so the first call must create them.
+    ``rivals`` has a call of each further actor; see ``Seating``.
     """
 
-    def __init__(self, session: Session, scenario: Scenario | None = None, *, never_opened: bool = False) -> None:
-        start = session.go_to(scenario)
+    def __init__(
+        self,
+        session: Session,
+        scenario: Scenario | None = None,
+        *,
+        never_opened: bool = False,
+        rivals: Sequence[Call] = (),
+    ) -> None:
+        start = session.go_to(scenario, rivals)
         if never_opened:
             session.snapshots.restore(NEVER_OPENED)
         self.session = session
@@ -58,6 +66,8 @@ class Trial:
         self._history = list(start.history)
         self._premise: tuple[Collection[Any] | None, int] = (None, 0)
         """The states that were last assumed, and the length of the history then. None stands for the empty state."""
+        self._conventions = session.target.conventions
+        self._tested: set[Guarantee] = set()
         self._start = start
         self._scenario = scenario
         self._never_opened = never_opened
@@ -102,16 +112,26 @@ class Trial:
             operations = [replace(operation, contended=True) for operation in operations]
         self._advance(operations)
 
+    def check_prefix(self, operations: Iterable[Operation]) -> None:
+        """Record and check the calls that stand in for a snapshot. They are no evidence of what the trial tests."""
+        for operation in operations:
+            self.check(operation)
+        self._tested.clear()
+
     def check_race(self, event: FaultEvent) -> None:
         """Record calls whose steps took turns, and check their results.
 
-        A call that overlaps a wait may have read the clock before it, so the wait need not have any effect.
+        A call that overlaps a wait may have read the clock before it, so the wait need not have any effect. Nor is the
+        wait counted again, as time that has passed within that call.
         """
         self.steps.append(event)
-        operations = list(event.operations)
-        for index, operation in enumerate(operations):
-            if operation.call.function == WAIT:
-                operations[index] = replace(operation, result=INDETERMINATE)
+        waits_s = sum(each.call.arguments[0] for each in event.operations if each.call.function == WAIT)
+        operations = [
+            replace(each, result=INDETERMINATE)
+            if each.call.function == WAIT
+            else replace(each, seconds=max(0, each.seconds - waits_s))
+            for each in event.operations
+        ]
         self._advance(operations)
 
     def check_overlapping(self, operations: Sequence[Operation]) -> None:
@@ -130,6 +150,8 @@ class Trial:
         self._history += timed
         states_before = self.states
         self.states = final_states(self.model, timed, states_before)
+        for operation in timed:
+            self._tested.update(self._conventions.tested_by(states_before, operation))
         if ANYTHING in self.states:
             self.states = set()
         elif not self.states:
@@ -202,6 +224,7 @@ class Trial:
         self._check_effects()
         if checkpoint:
             self._check_after_waiting(checkpoint)
+        self.session.tested.update(guarantee.name for guarantee in self._tested)
 
     def _check_effects(self) -> None:
         oracle = self.session.effect_oracle
@@ -260,8 +283,11 @@ class Trial:
             return
         observer = self.session.observer
         probes = self._choose_probes()
-        if isinstance(probes, Drain):
-            self._check_drain(probes, observe(probes))
+        if isinstance(probes, AdaptiveProbes):
+            operations = observe(probes)
+            self.steps.append(ProbesBegin())
+            for operation in operations:
+                self.check(operation)
             return
         try:
             observation = observe(probes)
@@ -280,16 +306,6 @@ class Trial:
         if self.session.target.observer:
             raise self._wrong_state(observation, sorted(allowed, key=repr))
         raise self._wrong_probe(probes, observation, allowed)
-
-    def _check_drain(self, drain: Drain, results: Sequence[object]) -> None:
-        """Check the calls of a drain one by one, up to the first whose result is wrong."""
-        observer = self.session.observer
-        if observer.fits(results, self.states, drain):
-            return
-        self.steps.append(ProbesBegin())
-        traced = [probe for probe in observer.last_probes if probe.result != NOT_CALLED]
-        for operation in traced or drain.history(results):
-            self.check(operation)
 
     def _wrong_state(self, actual: object, allowed: Sequence[object]) -> Violation:
         violation = self.violation(WrongState.between(actual, *allowed))
@@ -326,9 +342,8 @@ class Trial:
         )
 
     def _blame(self) -> Guarantee | None:
-        judge = self.session.target.judge
         states, length = self._premise
-        return next(iter(judge.breaches(self._history[length:], states)), None) if judge else None
+        return next(iter(self._conventions.breaches(self._history[length:], states)), None)
 
 
 def recovery_variants(target: Target) -> list[Sequence[int]]:

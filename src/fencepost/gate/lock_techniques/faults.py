@@ -2,17 +2,13 @@
 
 import contextlib
 import itertools
-import signal
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import Connection
 
 from fencepost.base.errors import Unsupported
-from fencepost.drivers.files.calls import FileVerb
-from fencepost.findings.kinds import Trigger
-from fencepost.findings.traces import CallTrace
+from fencepost.gate.building_blocks.forked_calls import Death, call_or_die
 from fencepost.gate.engine.client_processes import Client, as_made_by
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
@@ -41,18 +37,14 @@ from fencepost.gate.techniques.forks.exit_handlers import keep_temporary_directo
 from fencepost.gate.techniques.forks.exits import give_up_handle
 from fencepost.gate.techniques.forks.technique import FORKS, Forks
 from fencepost.gate.techniques.kill import KILLS, Kill
-from fencepost.gate.violations.faults import ForkEnds, KilledAt, TaskCancelled
+from fencepost.gate.violations.faults import ForkEnds, TaskCancelled
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import CLOSE, EXIT, Call, Raised
 from fencepost.model.clients import ClientCall, Script, kill_of
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.file_patch import file_operations
 from fencepost.program.tasks import cancelled
-from fencepost.program.turns import STATEMENT
-from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint
-from fencepost.storage.interception.tracing import record_fault
 
 Inject = Callable[[LockTrial], bool]
 """Makes a call with a fault, and records it. Returns False if the call ended before the fault."""
@@ -126,15 +118,9 @@ class KillHolder(Technique):
                     context.count_fault(call, KILLS)
 
 
-@dataclass(frozen=True)
-class _Dying:
-    fault: KilledAt
-    trace: CallTrace
-
-
 def _kill_at(call: ClientCall, number: int, trial: LockTrial) -> bool:
     trial.open(call.client)
-    response: _Dying | Operation | None = trial.processes.run(call.client, partial(_die_at, call, number))
+    response: Death | Operation | None = trial.processes.run(call.client, partial(_die_at, call, number))
     if isinstance(response, Operation):
         return False
     if response is None:
@@ -147,25 +133,7 @@ def _kill_at(call: ClientCall, number: int, trial: LockTrial) -> bool:
 
 
 def _die_at(call: ClientCall, number: int, client: Client) -> Operation:
-    """In the client's process: make the call, and die before its statement or file operation with this number."""
-    trace = CallTrace()
-    counts: Counter[str] = Counter()
-
-    def reach(name: str) -> None:
-        if name == FileVerb.STAT.value:  # it changes nothing, and resolving a path takes one for each directory
-            return
-        counts[name] += 1
-        if counts.total() > number:
-            record_fault(Trigger.KILL, "killed by SIGKILL")
-            client.pipe.send(_Dying(KilledAt(f"{name} {counts[name]}"), trace))
-            signal.raise_signal(signal.SIGKILL)
-
-    def pass_failpoint(failpoint: Failpoint) -> None:
-        if failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
-            reach(STATEMENT)
-
-    with on_failpoint(pass_failpoint), file_operations(reach):
-        return client.session.invoker.call(call.plain, trace=trace)
+    return call_or_die(client.session, call.plain, number, client.pipe)
 
 
 class CancelHolder(Technique):

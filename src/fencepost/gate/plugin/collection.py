@@ -119,7 +119,11 @@ class TargetFile(pytest.File):
     def _start_runner(self) -> Runner:
         settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
         settings = replace(
-            settings, exercise=self._exercise, is_known_to_repeat=self._is_known_to_repeat, survey=self._survey
+            settings,
+            exercise=self._exercise,
+            effort=self.settings.effort,
+            is_known_to_repeat=self._is_known_to_repeat,
+            survey=self._survey,
         )
         runner = Runner(self.path, settings, self._context)
         self.config.add_cleanup(runner.close)

@@ -269,11 +269,7 @@ class GatePlugin:
             stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
             update=self._update,
             options=settings.report,
-            queues=[
-                summarize(file.label, file.guarantees, self._outcomes, ran_all_checks=self._ran_all_checks)
-                for file in self._files
-                if file.guarantees
-            ],
+            queues=[summarize(file.label, file.guarantees, self._outcomes) for file in self._files if file.guarantees],
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if run.options.pin:

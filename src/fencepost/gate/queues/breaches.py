@@ -5,8 +5,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.violations.violation import Violation
-from fencepost.model.queue_guarantees import NO_EXCEPTIONS
+from fencepost.gate.queues.judges import judge_of, judged_by
+from fencepost.gate.violations.violation import OwnHandles, Violation
+from fencepost.model.queues.guarantees import NO_EXCEPTIONS
 
 
 class Breaches:
@@ -14,19 +15,26 @@ class Breaches:
 
     def __init__(self, context: CheckContext) -> None:
         self.found: list[Violation] = []
+        self.trusts_snapshots = True
+        """False once a breach has not repeated without one. Each trial must then start on an empty storage."""
         self._target = context.target
 
-    def run(self, trials: Callable[[], object]) -> None:
-        """Run some trials. After each breach, waive its guarantee for the rest of the check, and repeat them."""
+    def run(self, trials: Callable[[], object], repeats: Callable[[Violation], bool]) -> None:
+        """Run some trials. After each breach, waive its guarantee for the rest of the check, and repeat them.
+
+        ``repeats`` returns whether a breach also happens from an empty storage, without any snapshot.
+        """
         while True:
             try:
                 trials()
             except Violation as violation:
-                judge = self._target.judge
-                if violation.guarantee is None or judge is None:
+                if violation.guarantee is None:
                     raise
-                self.found.append(violation)
-                self._target.model = judge.waiving([violation.guarantee])  # only in the process of this check
+                if not self.trusts_snapshots or violation.layout == OwnHandles() or repeats(violation):
+                    self.found.append(violation)
+                    self._target.model = judge_of(self._target).waiving([violation.guarantee])
+                else:
+                    self.trusts_snapshots = False
             else:
                 return
 
@@ -35,17 +43,18 @@ class Breaches:
 def collecting_breaches(context: CheckContext) -> Iterator[Breaches]:
     """At the end of the context, raise one violation that names the guarantees of the others.
 
-    A check has room for a single finding. An exception often stands in front of a worse bug, so it comes last.
+    A check has room for a single finding. An exception often stands in front of a worse bug, so it comes last. So does
+    a guarantee that sequential calls break, which has a finding already.
     """
-    model = context.target.model
+    judge = judge_of(context.target)
     breaches = Breaches(context)
     try:
-        yield breaches
+        with judged_by(context.target, judge):
+            yield breaches
     except Violation as violation:  # such as a deadlock
         breaches.found.append(violation)
-    finally:
-        context.target.model = model
     found = [violation for violation in breaches.found if not context.pass_over(violation)]
     if found:
-        first, *others = sorted(found, key=lambda violation: violation.guarantee == NO_EXCEPTIONS)
+        lesser = {NO_EXCEPTIONS, *(breach.guarantee for breach in judge.known)}
+        first, *others = sorted(found, key=lambda violation: violation.guarantee in lesser)
         raise replace(first, also_broken=[other.guarantee.name for other in others if other.guarantee])

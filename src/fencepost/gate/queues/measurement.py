@@ -1,33 +1,39 @@
 """Measures the habits of a queue, by experiments with one job. Time is simulated, so even a month passes at once.
 
 A measurement must not excuse the bug that it runs into. So a lease below ``MIN_LEASE_S`` counts as that long, and a job
-that never comes back has no limit of one attempt, but is lost. The stories then report both.
+that never comes back has no limit of one attempt, but is lost. The search then reports both.
 """
 
+import contextlib
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from fencepost.base.errors import ConfigError
+from fencepost.gate.engine.pickling import Unpicklable, independent_copy
 from fencepost.gate.engine.session import Session
 from fencepost.gate.inference.imprints import digests_of
+from fencepost.gate.queues.judges import judge_of, judged_by
 from fencepost.gate.target.operations import operation_error
-from fencepost.gate.target.roles import how_to_write
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import RESTART, WAIT, Call, Raised, Ticket
-from fencepost.model.queue_guarantees import Role
-from fencepost.model.queue_habits import DAY_S, POLL, SWEEP, UNLIMITED, Calls, Habits, wait
-from fencepost.model.queue_judge import JOB_NAMES, SURE_SHARE, QueueJudge
+from fencepost.model.history import Operation
+from fencepost.model.queues.calls import DAY_S, JOB_NAMES, POLL, Calls, claim, wait
+from fencepost.model.queues.drain import has_claimed
+from fencepost.model.queues.habits import MIN_LEASE_S, UNLIMITED, Habits
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.outcomes import Effect
+from fencepost.model.queues.roles import ACK, CLAIM, EXTEND, NACK, PUT, ROLES, SWEEP, Role
+from fencepost.model.queues.terms import SURE_SHARE, Terms
 from fencepost.storage.parts import Part
 
 JOB = JOB_NAMES[0]
-FIRST = Ticket(1)
-MIN_LEASE_S = 0.5
 LONGEST_S = 30 * DAY_S
 MIN_LONG_WAIT_S = 60  # the lock of a sweeper, for example, may outlast a short lease
 COVERED_BACKOFFS = 6  # later ones can take days
-WAITS_PER_LIFE = 8  # a story and its drain must end before the job expires
+WAITS_PER_LIFE = 8  # a sequence and its drain must end before the job expires
 PRECISION = 1.03
 ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
 
@@ -37,8 +43,7 @@ def measure(session: Session) -> Habits:
 
     Raise ``ConfigError`` if not even a put and a claim work.
     """
-    assert session.target.judge
-    return _Laboratory(session, session.target.judge).measure()
+    return _Laboratory(session, judge_of(session.target).terms).measure()
 
 
 class _Experiment:
@@ -46,62 +51,86 @@ class _Experiment:
 
     def __init__(self, session: Session, judge: QueueJudge) -> None:
         session.go_to(None)
-        self.tickets: list[Ticket] = []
+        self._latest = Ticket(0)
         self._session = session
         self._judge = judge
 
-    def call(self, call: Call) -> object:
-        operation = self._session.invoker.call(call, self._judge.worker_of(call))
+    def call(self, call: Call) -> Operation:
+        """Make a call. Each job goes to a new worker, so that no measurement depends on what a worker has done."""
+        if call.ticket:
+            call = self._next_claim
+        operation = self._session.invoker.call(call, self._judge.client_for(call))
         self._session.call_log.completed.append(operation)  # for the report, if a later call hangs
-        return operation.result
+        if call.ticket and has_claimed(operation):
+            self._latest = call.ticket
+        return operation
 
     def follow(self, calls: Iterable[Call]) -> "_Experiment":
         for call in calls:
             self.call(call)
         return self
 
+    def with_an_idle_worker(self) -> "_Experiment":
+        """Start the next worker now. Otherwise its ``open`` might be what brings a job back."""
+        self._session.clients.open(self._judge.client_for(self._next_claim))
+        return self
+
+    @property
+    def _next_claim(self) -> Call:
+        return claim(Ticket(self._latest.number + 1))
+
     def claim(self) -> object:
         """Return the job that the next worker gets, or None."""
-        ticket = Ticket(len(self.tickets) + 1)
-        result = self.call(Call(Role.CLAIM.value, ticket=ticket))
-        if result is None or isinstance(result, Raised):
-            return None
-        self.tickets.append(ticket)
-        return result
+        operation = self.call(POLL)
+        return operation.result if has_claimed(operation) else None
 
-    def present(self, role: Role, index: int = -1) -> bool:
-        """Call a role with one of the tickets, and return False if that is refused."""
-        result = self.call(Call(role.value, (self.tickets[index],)))
-        return result is not False and not isinstance(result, Raised)
+    def claims_at_once(self) -> bool:
+        """Return whether the job is there. A claim that has to wait for it only shows that it comes later."""
+        operation = self.call(POLL)
+        return has_claimed(operation) and operation.seconds < MIN_LEASE_S
+
+    def answer(self, role: Role, ticket: Ticket | None = None) -> object:
+        """Call a role, by default with the latest ticket."""
+        return self.call(role(ticket or self._latest)).result
+
+    def is_accepted(self, role: Role) -> bool:
+        return self.answer(role) in (True, None)
+
+    def after(self, role: Role) -> "_Experiment":
+        self.answer(role)
+        return self
 
     def seconds_until_claimed(self, chores: Calls, first_s: float = 1) -> float | None:
         """Claim after longer and longer waits. Return the time until the job is there, or None if it never is."""
-        if self.follow(chores).claim():
-            return 0
-        total_s = 0.0
+        total_s = step_s = 0.0
         while total_s < LONGEST_S:
-            step_s = total_s or first_s
             total_s += step_s
-            if self.follow([wait(step_s), *chores]).claim():
+            operation = self.follow([wait(step_s), *chores] if step_s else chores).call(POLL)
+            total_s += operation.seconds
+            if has_claimed(operation):
                 return total_s
+            step_s = max(total_s, first_s)
         return None
 
 
 class _Laboratory:
     """Each step adds to ``_habits``, and may rely on the earlier ones."""
 
-    def __init__(self, session: Session, judge: QueueJudge) -> None:
+    def __init__(self, session: Session, terms: Terms) -> None:
         self._session = session
-        self._options = judge.options
-        self._habits = replace(judge.habits, chores=(SWEEP,) if Role.SWEEP in judge.habits.roles else ())
+        self._options = terms.options
+        self._habits = replace(terms.habits, chores=(SWEEP(),) if SWEEP.name in terms.habits.roles else ())
+        self._ticket_roles = [ROLES[name] for name in terms.habits.roles if ROLES[name].effect]
 
     def measure(self) -> Habits:
         self._measure_first_claim()
         self._measure_restart()
+        self._measure_memory()
         self._measure_life()
         self._measure_attempts()
         self._measure_lease()
         self._measure_backoff()
+        self._measure_answers()
         self._measure_tickets()
         return self._habits
 
@@ -109,48 +138,46 @@ class _Laboratory:
         self._habits = replace(self._habits, **habits)
 
     def _empty(self) -> _Experiment:
-        return _Experiment(self._session, QueueJudge(habits=self._habits))
+        return _Experiment(self._session, QueueJudge(Terms(self._options, self._habits)))
 
     def _waiting(self) -> _Experiment:
-        return self._empty().follow([Call(Role.PUT.value, (JOB,)), *self._habits.after_put])
+        return self._empty().follow([PUT(JOB), *self._habits.after_put])
 
     def _held(self) -> _Experiment:
         experiment = self._waiting()
         if not experiment.claim():
-            raise self._mistake(Role.CLAIM, "finds a job that was just put only sometimes")
+            raise self._mistake(CLAIM, "finds a job that was just put only sometimes")
         return experiment
 
     def _failed(self) -> _Experiment:
-        experiment = self._held()
-        experiment.present(Role.NACK)
-        return experiment
+        return self._held().after(NACK)
 
     def _mistake(self, role: Role, reason: str) -> ConfigError:
-        return operation_error(self._session.target.function(role.value), reason, remedy=how_to_write(role))
+        return operation_error(self._session.target.function(role.name), reason, remedy=role.usage)
 
     # The steps
 
     def _measure_first_claim(self) -> None:
         experiment = self._empty()
-        on_empty = experiment.call(POLL)
+        on_empty = experiment.call(POLL).result
         if on_empty is not None and not isinstance(on_empty, Raised):
-            raise self._mistake(Role.CLAIM, f"returns the job {on_empty!r} from an empty queue")
+            raise self._mistake(CLAIM, f"returns the job {on_empty!r} from an empty queue")
         self._learn(empty_error=on_empty.error if on_empty else "")
 
         experiment = self._empty()
-        if isinstance(result := experiment.call(Call(Role.PUT.value, (JOB,))), Raised):
-            raise self._mistake(Role.PUT, format_result(result))
-        result = experiment.call(Call(Role.CLAIM.value, ticket=FIRST))
+        if isinstance(result := experiment.call(PUT(JOB)).result, Raised):
+            raise self._mistake(PUT, format_result(result))
+        result = experiment.call(POLL).result
         if result is None or isinstance(result, Raised):  # a new job may be scheduled, like a retry
             delay_s = experiment.seconds_until_claimed(self._habits.chores)
             if delay_s is None:
                 outcome = format_result(result) if result else "returns nothing"
-                raise self._mistake(Role.CLAIM, f"{outcome} after put({JOB!r})")
+                raise self._mistake(CLAIM, f"{outcome} after put({JOB!r})")
             self._learn(after_put=(*([wait(delay_s)] if delay_s else []), *self._habits.chores))
             result = self._waiting().claim()
         if result != JOB:
             reason = f"returns the job {result!r} after put({JOB!r}), but must return the string that was put"
-            raise self._mistake(Role.CLAIM, reason)
+            raise self._mistake(CLAIM, reason)
 
     def _measure_restart(self) -> None:
         """See what a new process does with a job that was running, as in ``UPDATE jobs SET state = 'new'``."""
@@ -170,6 +197,14 @@ class _Laboratory:
         old, new = (digests_of(self._session.storage.logical_content(each.content)) for each in (before, after))
         return {part for part in old.keys() | new.keys() if old.get(part) != new.get(part)}
 
+    def _measure_memory(self) -> None:
+        """See whether a handle is as good as new after a trial. It may still be busy, or have prefetched a job."""
+        reuse = self._session.reuse
+        with reuse.on_new_handles(), reuse.on_reused_handles(), contextlib.suppress(Exception):
+            self._waiting().follow([PUT(JOB_NAMES[1]), *self._habits.after_put]).claim()
+            forgets = self._empty().claim() is None and self._waiting().claim() == JOB
+            self._learn(handles_forget=forgets and not self._habits.has_one_process)
+
     def _measure_life(self) -> None:
         def is_alive(seconds: float) -> bool:
             return bool(self._waiting().follow([wait(seconds), *self._habits.chores]).claim())
@@ -185,12 +220,12 @@ class _Laboratory:
             self._learn(chores=(*chores, RESTART))
             if not (crashes := self._delays(self._held())):
                 self._learn(chores=chores)
-        has_nack = Role.NACK in self._habits.roles
-        failures = self._delays(self._held(), ending=Role.NACK) if has_nack else []
+        has_nack = NACK.name in self._habits.roles
+        failures = self._delays(self._held(), ending=NACK) if has_nack else []
         self._learn(
             crash_attempts=len(crashes) + 1,
             failure_attempts=len(failures) + 1 if has_nack else UNLIMITED,
-            crash_wait_s=2 * max([1, *crashes]),
+            crash_delays_s=tuple(crashes),
         )
 
         covered = max(COVERED_BACKOFFS, self._options.attempts or 0)
@@ -212,9 +247,9 @@ class _Laboratory:
     def _delays(self, experiment: _Experiment, ending: Role | None = None) -> list[float]:
         """Return about how long the job takes to come back after each attempt. Without an ending, each one crashes."""
         delays: list[float] = []
-        while len(delays) + 1 < max(UNLIMITED, self._options.attempts or 0):
+        while len(delays) + 1 < max(UNLIMITED, (self._options.attempts or 0) + 1):
             if ending:
-                experiment.present(ending)
+                experiment.answer(ending)
             first_s = max(1, delays[-1] / 2) if delays else 1
             seconds = experiment.seconds_until_claimed(self._habits.chores, first_s)
             if seconds is None:
@@ -226,7 +261,7 @@ class _Laboratory:
         """Return the simplest calls after which the job can be claimed."""
         for recipe in dict.fromkeys(self._recipes()):
             begins_with_wait = bool(recipe) and recipe[0].function == WAIT
-            if (begins_with_wait or not needs_time) and start().follow(recipe).claim():
+            if (begins_with_wait or not needs_time) and start().with_an_idle_worker().follow(recipe).claims_at_once():
                 return recipe
         return None
 
@@ -245,47 +280,63 @@ class _Laboratory:
         too_long_s = pause.arguments[0]
 
         def is_kept(seconds: float, start: Callable[[], _Experiment] = self._held) -> bool:
-            return not start().follow([wait(seconds), *rest]).claim()
+            return not start().follow([wait(seconds), *rest]).claims_at_once()
 
-        def is_accepted(seconds: float) -> bool:
-            sweeps = [call for call in self._habits.chores if call != RESTART]
-            return self._held().follow([wait(seconds), *sweeps]).present(Role.ACK)
+        def is_accepted(role: Role, seconds: float) -> bool:
+            return self._held().follow([wait(seconds), *self._habits.sweeps]).is_accepted(role)
 
-        lease_s = _boundary(is_kept, MIN_LEASE_S, too_long_s)
-        if not is_accepted(SURE_SHARE * lease_s) and is_accepted(0):  # then it was a lease and a backoff
-            lease_s = _boundary(is_accepted, MIN_LEASE_S, lease_s)
-        self._learn(lease_s=lease_s)
+        back_s = lease_s = _boundary(is_kept, MIN_LEASE_S, too_long_s)
+        for role in self._ticket_roles:  # a backoff or a grace period may follow the lease
+            if not is_accepted(role, SURE_SHARE * lease_s) and is_accepted(role, 0):
+                lease_s = _boundary(partial(is_accepted, role), MIN_LEASE_S, lease_s)
+        self._learn(lease_s=lease_s, grace_s=back_s - lease_s)
 
-        def extended() -> _Experiment:
-            experiment = self._held()
-            experiment.present(Role.EXTEND)
-            return experiment
+        def lasts(seconds: float) -> bool:
+            return is_kept(seconds + back_s - lease_s, lambda: self._held().after(EXTEND))
 
-        if Role.EXTEND in self._habits.roles and not is_kept(SURE_SHARE * lease_s, extended):
-            self._learn(extension_s=_boundary(lambda seconds: is_kept(seconds, extended), MIN_LEASE_S, lease_s))
+        if EXTEND in self._ticket_roles and lease_s > MIN_LEASE_S and not lasts(SURE_SHARE * lease_s):
+            self._learn(extension_s=_boundary(lasts, MIN_LEASE_S, lease_s))
 
     def _measure_backoff(self) -> None:
-        """The result is only printed."""
         recipe = self._habits.after_nack or ()
         if recipe and recipe[0].function == WAIT:
             pause, *rest = recipe
 
             def is_kept(seconds: float) -> bool:
-                return not self._failed().follow([wait(seconds), *rest]).claim()
+                return not self._failed().follow([wait(seconds), *rest]).claims_at_once()
 
             self._learn(backoff_s=_boundary(is_kept, ROUND_STEPS_S[-1], pause.arguments[0]))
 
+    def _measure_answers(self) -> None:
+        """See what each role tells a holder, and a worker whose job is done. One that says nothing shows less."""
+        affirming = [role for role in self._ticket_roles if self._held().answer(role) is True]
+        refusing = [role for role in self._ticket_roles if role in affirming or self._answer_if_stale(role) is not None]
+        self._learn(affirming=tuple(map(str, affirming)), refusing=tuple(map(str, refusing)))
+
+    def _answer_if_stale(self, role: Role) -> object:
+        experiment = self._held()
+        if self._habits.has_takeovers:
+            experiment.follow(self._habits.after_crash or ()).claim()
+        return experiment.after(ACK).answer(role, Ticket(1))
+
     def _measure_tickets(self) -> None:
         """A ticket does not travel if it holds a connection, or if each handle makes up the name of a worker."""
-        snapshots = self._session.snapshots
+        session = self._session
 
-        def outcome_of_ack(*, on_new_handle: bool) -> tuple[bool, object]:
+        def outcome_of(role: Role, *, on_new_handle: bool) -> tuple[bool, object]:
             experiment = self._held()
             if on_new_handle:
-                snapshots.restore(snapshots.take_within_trial())
-            return experiment.present(Role.ACK), experiment.follow(self._habits.after_crash or ()).claim()
+                independent_copy(session.call_log.tickets)
+                session.snapshots.restore(session.snapshots.take_within_trial())
+            recipe = self._habits.after_nack if role.effect is Effect.RELEASES else self._habits.after_crash
+            return experiment.is_accepted(role), experiment.follow(recipe or ()).claim()
 
-        self._learn(tickets_travel=outcome_of_ack(on_new_handle=True) == outcome_of_ack(on_new_handle=False))
+        def travels(role: Role) -> bool:
+            return outcome_of(role, on_new_handle=True) == outcome_of(role, on_new_handle=False)
+
+        with_copies = QueueJudge(Terms(self._options, replace(self._habits, tickets_travel=True)))
+        with judged_by(session.target, with_copies), contextlib.suppress(Unpicklable):
+            self._learn(tickets_travel=all(map(travels, self._ticket_roles)))
 
 
 def _boundary(holds: Callable[[float], bool], low_s: float, high_s: float) -> float:

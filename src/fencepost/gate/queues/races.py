@@ -5,7 +5,7 @@ over. The calls that should have nothing to do follow. Each race is explored wit
 goes, and what remains of that goes to more preemptions.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -13,39 +13,47 @@ from fencepost.gate.engine.clients import SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.queues.breaches import Breaches, collecting_breaches
+from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.queues.situations import (
-    PUT_A,
-    PUT_B,
-    T1,
-    T2,
+    QueueExploration,
     Situation,
-    claim,
-    present,
-    roles_with_work,
+    Start,
+    needs_own_handles,
+    roles_by_priority,
     scenario_of,
-    situations,
 )
 from fencepost.gate.results import Priority
-from fencepost.gate.stats import TOTAL, Stat
+from fencepost.gate.stats import SCENARIOS, TOTAL, Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.techniques.interleave import technique as interleave
 from fencepost.gate.techniques.interleave.explorer import Explorer, Limits
+from fencepost.gate.techniques.interleave.findings import new_independence
 from fencepost.gate.techniques.interleave.races import Race, with_own_tickets
 from fencepost.gate.techniques.interleave.second_open import OPENS, SECOND_OPEN
+from fencepost.gate.techniques.interleave.trials import Hosting, ScheduleFailed, ThreadsDiffer, Trials
 from fencepost.gate.violations.problems import AfterSecondOpen, WrongResult
-from fencepost.model.base import RESTART, Call, Raised
-from fencepost.model.explore import Scenario
-from fencepost.model.queue_guarantees import HOLDER_ACCEPTED, ONE_HOLDER, TICKET_ROLES, Role
-from fencepost.model.queue_habits import SWEEP, Calls
-from fencepost.model.queue_judge import QueueJudge
+from fencepost.gate.violations.timeline import FaultEvent, operations_in
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.base import Call, Raised, Ticket
+from fencepost.model.queues.calls import JOB_NAMES, POLL, Calls, claim, presented_ticket
+from fencepost.model.queues.guarantees import HOLDER_ACCEPTED, ONE_HOLDER
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.outcomes import Effect
+from fencepost.model.queues.roles import ACK, CLAIM, PUT, ROLES, SWEEP
+from fencepost.model.queues.terms import Terms
+from fencepost.schedules.executions import Inconclusive
+from fencepost.schedules.search import Search
 
-ROLES_BY_PRIORITY = (Role.CLAIM, Role.SWEEP, Role.NACK, Role.ACK, Role.EXTEND, Role.PUT)
-
-SCHEDULES_PER_ROLE = 120
+SCHEDULES_PER_ROLE = 100
 """At an effort of 1, a check begins no further race after this many."""
 SHORT_RIVAL = 2  # as in a sweep and a claim
-RACES_LEFT = Stat("races left", plural="races left to a higher effort", is_trial=False)
+RACES_LEFT = Stat(
+    "races left",
+    plural="races left to a higher effort",
+    is_trial=False,
+    explanation="only the likeliest races have run; --effort raises that limit",
+)
 
 ONE_PREEMPTION = Limits(interleave.SCHEDULES_PER_RACE, preemptions=1, reduced=interleave.REDUCED_AT_FIRST)
 TWO_PREEMPTIONS = Limits(interleave.SCHEDULES_PER_SEQUENCE, preemptions=2, reduced=interleave.REDUCED_IN_DEPTH)
@@ -55,104 +63,151 @@ class QueueRaces(Technique):
     name = interleave.Interleave.name
     summary = interleave.Interleave.summary
     profile = Profile(
-        races_in_threads=True, priorities=dict.fromkeys([Role.CLAIM, Role.SWEEP, SECOND_OPEN], Priority.LIKELY)
+        races_in_threads=True, priorities=dict.fromkeys([CLAIM.name, SWEEP.name, SECOND_OPEN], Priority.LIKELY)
     )
+
+    def __init__(self, exploration: QueueExploration) -> None:
+        self._exploration = exploration
 
     def parts(self, target: Target) -> Sequence[str]:
         if target.options.single_client:
             return []
-        roles = [role.value for role in ROLES_BY_PRIORITY if role in roles_with_work(target)]
+        terms = judge_of(target).terms
+        roles = [role.name for role in roles_by_priority(terms) if self._starts_of(terms, role.name)]
         return [*roles, *([SECOND_OPEN] if target.recovered_parts else [])]
 
     def run(self, context: CheckContext) -> None:
-        judge = context.target.judge
-        assert judge
+        judge = judge_of(context.target)
         with context.session, collecting_breaches(context) as breaches:
             if context.part == SECOND_OPEN:
                 _check_second_open(context, judge)
                 return
-            starts = [
-                (each, call) for each in situations(judge) for call in each.calls if call.function == context.part
-            ]
+            starts = self._starts_of(judge.terms, context.part)
             context.stats[TOTAL] += len(starts)
-            scenarios = [(each, scenario_of(judge, each.prefix, call)) for each, call in starts]
-            reached = [(each, scenario) for each, scenario in scenarios if context.set_up(scenario)]
-            interleave.with_explorer(context, lambda explorer: _explore(context, explorer, breaches, judge, reached))
+            interleave.with_explorer(context, partial(_explore, context, breaches, _in_order(judge, starts)))
+
+    def _starts_of(self, terms: Terms, role: str) -> list[Start]:
+        starts = self._exploration.starts_of(role)
+        return [start for start in starts if _is_possible(terms, start.situation, [start.call])]
 
 
-def _explore(
-    context: CheckContext,
-    explorer: Explorer,
-    breaches: Breaches,
-    judge: QueueJudge,
-    scenarios: Sequence[tuple[Situation, Scenario]],
-) -> None:
-    likely = [_race(scenario, rivals) for each, scenario in scenarios for rivals in _competitors(each, scenario.call)]
-    likely.sort(key=lambda race: len(race.rivals[0]) > SHORT_RIVAL)  # a long one can take half of the budget
-    others = [
-        _race(scenario, rivals) for each, scenario in scenarios for rivals in _bystanders(each, scenario.call, judge)
-    ]
+def _in_order(judge: QueueJudge, starts: Sequence[Start]) -> list[Race]:
+    """Return all races. A long rival can take a third of the budget, so short ones go first, unless they add little."""
+    ranks = {}
+    for start in starts:
+        is_minor = not start.is_essential and len(start.situation.jobs) > 1
+        for race in _races(judge, start, _competitors(start.situation, start.call)):
+            is_long = race.lets_time_pass or len(race.rivals[0]) > SHORT_RIVAL
+            ranks[race] = (is_minor or (is_long and not start.is_essential), is_long, False)
+        for race in _races(judge, start, _bystanders(start.situation, start.call, judge.terms)):
+            ranks.setdefault(race, (not start.is_essential, True, True))
+    return sorted(ranks, key=ranks.__getitem__)
+
+
+def _explore(context: CheckContext, breaches: Breaches, races: Sequence[Race], explorer: Explorer) -> None:
+    def explore(race: Race) -> None:
+        has_snapshot = breaches.trusts_snapshots and not race.keeps_handles and context.reaches(race.scenario)
+        explorer.explore(replace(race, keeps_handles=not has_snapshot), ONE_PREEMPTION)
+
+    def deepen() -> None:
+        if breaches.trusts_snapshots and not breaches.found:
+            explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
+
     budget = interleave.budget(context, SCHEDULES_PER_ROLE)
-    context.stats[RACES_LEFT] = 0  # the explorer may have had to start over
-    for race in [*likely, *others]:
-        if explorer.spent < budget:
-            breaches.run(partial(explorer.explore, race, ONE_PREEMPTION))
-        else:
-            context.stats[RACES_LEFT] += 1
-    if not breaches.found:
-        explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
+    repeats = partial(_repeats, context, races)
+    begun = 0
+    while begun < len(races) and explorer.spent < budget:
+        breaches.run(partial(explore, races[begun]), repeats)
+        begun += 1
+    context.stats[SCENARIOS] = len({(race.scenario.prefix, race.scenario.call) for race in races[:begun]})
+    context.stats[RACES_LEFT] = len(races) - begun
+    breaches.run(deepen, repeats)
+
+
+def _repeats(context: CheckContext, races: Sequence[Race], violation: Violation) -> bool:
+    """Return whether some schedule of the same calls fails without a snapshot, or whether that cannot be tried."""
+    event = next((step for step in violation.steps if isinstance(step, FaultEvent)), None)
+    if event is None:
+        return True
+    prefix = tuple(operation.call for operation in operations_in(violation.steps[: violation.steps.index(event)]))
+    scenario = races[0].scenario._replace(prefix=prefix, call=event.operation.call)
+    race = Race(scenario, (tuple(rival.call for rival in event.rivals),), keeps_handles=True)
+    trials = Trials(context.session, race, Hosting.THREADS, pass_over=lambda _violation: False)
+    try:
+        for _ in Search(trials.run, new_independence(), budget=ONE_PREEMPTION.schedules, max_preemptions=2):
+            pass
+    except (ScheduleFailed, Violation, ThreadsDiffer, Inconclusive):
+        return True
+    return False
 
 
 def _competitors(situation: Situation, call: Call) -> Iterator[Calls]:
     """Yield the rivals that want the same job. A pair of calls is left to the check of the earlier one."""
-    takeover = situation.takeover if RESTART not in situation.takeover else ()
-    if takeover:
-        yield takeover
+    if situation.takeover:
+        yield situation.takeover
     for other in situation.calls[situation.calls.index(call) :]:
-        if other.function == Role.PUT:
-            yield (PUT_B,)
-        elif (other,) != takeover and not _is_same_worker(call, other):
-            yield (other,)
+        if other.function != PUT.name:
+            if (other,) != situation.takeover and not _is_same_thread(call, other):
+                yield (other,)
+        elif not situation.jobs:
+            yield (PUT(JOB_NAMES[1]),)
 
 
-def _is_same_worker(call: Call, other: Call) -> bool:
+def _is_same_thread(call: Call, other: Call) -> bool:
     """Return whether one thread makes both calls. A heartbeat has a thread of its own."""
-    has_same_ticket = call.function in TICKET_ROLES and call.arguments == other.arguments
-    return has_same_ticket and (call.function == Role.EXTEND) == (other.function == Role.EXTEND)
+    has_same_ticket = presented_ticket(call) is not None and call.arguments == other.arguments
+    heartbeats = [ROLES[each.function].effect is Effect.KEEPS for each in (call, other)]
+    return has_same_ticket and heartbeats[0] == heartbeats[1]
 
 
-def _bystanders(situation: Situation, call: Call, judge: QueueJudge) -> Iterator[Calls]:
+def _bystanders(situation: Situation, call: Call, terms: Terms) -> Iterator[Calls]:
     """Yield the rivals that should not matter, but may see the call half done, or finish its job meanwhile."""
-    habits = judge.habits
-    if Role.SWEEP in habits.roles and SWEEP not in situation.calls:
-        yield SWEEP, claim(T1)
-    elif not any(other.function == Role.CLAIM for other in situation.calls):
-        yield (claim(T1),)
-    if situation.takeover and RESTART not in situation.takeover and (ticket := situation.takeover[-1].ticket):
-        yield *situation.takeover, present(Role.ACK, ticket)
-    if PUT_B not in situation.prefix and call != PUT_A:
-        yield (PUT_B,)
+    if SWEEP.name in terms.habits.roles and SWEEP() not in situation.calls:
+        yield SWEEP(), POLL
+    elif not any(other.ticket for other in situation.calls):
+        yield (POLL,)
+    if situation.takeover:
+        yield *situation.takeover, ACK(situation.takeover[-1].ticket)
+    if len(situation.jobs) == 1 and call.function != PUT.name:
+        yield (PUT(JOB_NAMES[1]),)
 
 
-def _race(scenario: Scenario, rivals: Calls) -> Race:
-    """Give the rival tickets of its own. A ticket that it presents is that of its last claim, if it has made one."""
-    calls = with_own_tickets(rivals, actor=0)
-    own = {old.ticket: new.ticket for old, new in zip(rivals, calls, strict=True) if old.ticket}
-    renamed = [call._replace(arguments=tuple(own.get(each, each) for each in call.arguments)) for call in calls]
-    return Race(scenario, (tuple(renamed),))
+def _races(judge: QueueJudge, start: Start, rivals: Iterable[Calls]) -> Iterator[Race]:
+    """Give each rival tickets of its own. A ticket that it presents is that of its last claim, if it has made one."""
+    situation, call, _ = start
+    scenario = scenario_of(judge, situation, call)
+    for original in rivals:
+        calls = with_own_tickets(original, actor=0)
+        own = {old.ticket: new.ticket for old, new in zip(original, calls, strict=True) if old.ticket}
+        calls = tuple(
+            each._replace(arguments=tuple(own.get(value, value) for value in each.arguments)) for each in calls
+        )
+        race = Race(scenario, (calls,), keeps_handles=needs_own_handles(judge.terms, situation, [call, *calls]))
+        # A producer that stalls for a whole lease has nothing to do with the job whose lease that is.
+        is_stalled_put = call.function == PUT.name and situation.jobs and race.lets_time_pass
+        if _is_possible(judge.terms, situation, [call, *calls]) and not is_stalled_put:
+            yield race
+
+
+def _is_possible(terms: Terms, situation: Situation, calls: Sequence[Call]) -> bool:
+    """A handle serves one actor. So a ticket that is bound to it cannot race itself, nor one of the same handle."""
+    tickets = [ticket for call in calls if (ticket := presented_ticket(call))]
+    if terms.habits.tickets_travel or not needs_own_handles(terms, situation, calls):
+        return True
+    return len(set(tickets)) == len(tickets) and not terms.habits.has_one_process
 
 
 def _check_second_open(context: CheckContext, judge: QueueJudge) -> None:
     """Start a second process while the first one holds a job."""
     trial = Trial(context.session)
-    for call in (PUT_A, *judge.habits.after_put, claim(T1)):
+    for call in (PUT(JOB_NAMES[0]), *judge.terms.habits.after_put, claim(Ticket(1))):
         trial.call_and_check(call)
     context.stats[OPENS] += 1
-    second = trial.call(claim(T2), SECOND_CLIENT)
+    second = trial.call(claim(Ticket(2)), SECOND_CLIENT)
     trial.record_unchecked(second)
     if second.result is not None and not isinstance(second.result, Raised):
         guarantee, problem = ONE_HOLDER, WrongResult(second, expected=(None,))
-    elif trial.can_call(ack := present(Role.ACK, T1)):
+    elif trial.can_call(ack := ACK(Ticket(1))):
         first = trial.call(ack)
         trial.record_unchecked(first)
         if first.result in (True, None):

@@ -1,38 +1,34 @@
-"""The situations of a queue in which a race or a fault can do harm. They take the place of an explored state space.
+"""The situations in which a race or a fault can do harm, chosen among the states that the search has reached.
 
-A judge allows many outcomes, so most of its states are ones that the real queue never reaches. And its silent calls all
-look alike, so a sample of them would miss the one sweep that has work to do.
+A trial with a fault costs far more than a sequence, so a situation stands for all states with the same outline.
 """
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from random import Random
+from typing import NamedTuple
 
 from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.queues.judges import judge_of
+from fencepost.gate.queues.moves import calls_with_work
+from fencepost.gate.queues.sequences import Reached
+from fencepost.gate.queues.stages import Attempt, Phase, attempt_of, jobs_in, phase_of, stage_of
 from fencepost.gate.target.target import Target
-from fencepost.model.base import RESTART, WAIT, Call, Ticket
+from fencepost.model.base import RESTART, Call, Ticket
 from fencepost.model.explore import Scenario
-from fencepost.model.queries import steps
-from fencepost.model.queue_guarantees import TICKET_ROLES, Role
-from fencepost.model.queue_habits import POLL, SWEEP, Calls, wait
-from fencepost.model.queue_judge import JOB_NAMES, QueueJudge, State
+from fencepost.model.history import in_sequence
+from fencepost.model.linearizability import final_states
+from fencepost.model.queries import first_by_repr, steps
+from fencepost.model.queues.calls import JOB_NAMES, POLL, Calls, claim, claimed_by, presented_ticket
+from fencepost.model.queues.jobs import Jobs
+from fencepost.model.queues.judge import QueueJudge, State, free_workers
+from fencepost.model.queues.roles import ACK, EXTEND, NACK, PUT, Role, Takes, roles_of
+from fencepost.model.queues.terms import Terms
 
-T1, T2, T3 = Ticket(1), Ticket(2), Ticket(3)
-PUT_A, PUT_B = (Call(Role.PUT.value, (name,)) for name in JOB_NAMES)
-
-
-def claim(ticket: Ticket) -> Call:
-    return Call(Role.CLAIM.value, ticket=ticket)
-
-
-def present(role: Role, ticket: Ticket) -> Call:
-    return Call(role.value, (ticket,))
-
-
-def uses_of(ticket: Ticket, judge: QueueJudge) -> Calls:
-    """Return each call that the worker of a ticket can make."""
-    return tuple(present(role, ticket) for role in TICKET_ROLES if role in judge.habits.roles)
+_BY_PRIORITY = (Takes.NOTHING, Takes.TICKET, Takes.JOB)
+"""The calls that choose their job have the most races."""
+_PHASES_OF_PAIRS = {Phase.READY, Phase.HELD, Phase.EXPIRED}
 
 
 @dataclass(frozen=True)
@@ -40,90 +36,79 @@ class Situation:
     """Some calls on a new storage, and what can happen next."""
 
     prefix: Calls
+    state: State
     calls: Calls
     """The calls that have work to do."""
-    takeover: Calls = ()
-    """The calls with which another worker gets the job from here, if there are any. The last one is a claim."""
+    takeover: Calls
+    """The calls with which another worker gets a job from here, if there are any. The last one is a claim."""
+
+    @property
+    def jobs(self) -> Jobs:
+        return self.state.jobs
 
 
-def situations(judge: QueueJudge) -> Iterator[Situation]:
-    """Yield the situations that the queue can be put in, those with the most bugs first."""
-    habits = judge.habits
-    for situation in _all_situations(judge):
-        has_claimed = any(call.ticket not in (None, POLL.ticket) for call in situation.prefix)
-        if habits.tickets_travel or not has_claimed:
-            yield situation
-        elif habits.has_one_process or not habits.restart_ends_leases:  # otherwise, the snapshot would end the lease
-            calls = tuple(call for call in situation.calls if call.function not in TICKET_ROLES)
-            yield Situation(situation.prefix, calls, situation.takeover)
+class Start(NamedTuple):
+    situation: Situation
+    call: Call
+    is_essential: bool
+    """Whether it is the first call of its role with some feature, such as a last attempt or a second job."""
 
 
-def roles_with_work(target: Target) -> set[str]:
-    """Return the roles that have work to do in some situation."""
-    assert target.judge
-    return {call.function for situation in situations(target.judge) for call in situation.calls}
+def roles_by_priority(terms: Terms) -> list[Role]:
+    return sorted(roles_of(terms), key=lambda role: _BY_PRIORITY.index(role.takes))
 
 
-def _all_situations(judge: QueueJudge) -> Iterator[Situation]:
-    habits = judge.habits
-    waiting = (PUT_A, *habits.after_put)
-    held = (*waiting, claim(T1))
-    both_held = (*held, PUT_B, *habits.after_put, claim(T2))
-
-    yield from _on_the_way((PUT_A,), habits.after_put, T1)
-    late_calls = uses_of(T1, judge) if habits.has_takeovers else ()
-    yield from _on_the_way(held, habits.after_crash or (), T2, late_calls, first_step=1)
-    if SWEEP in habits.chores and SWEEP not in (habits.after_crash or ()):  # a claim needs no sweep, or none helps
-        yield Situation((*held, wait(habits.long_s)), (SWEEP, *late_calls), (claim(T2),))
-    takeover = (*habits.after_crash, claim(T2)) if habits.after_crash and habits.has_takeovers else ()
-    yield Situation(held, uses_of(T1, judge), takeover)
-    yield Situation((), (PUT_A,), (*habits.after_put, claim(T1)))
-    if habits.after_nack is not None:
-        yield from _on_the_way((*held, present(Role.NACK, T1)), habits.after_nack, T2)
-    yield Situation((PUT_A, PUT_B, *habits.after_put), (claim(T1),), (claim(T1),))
-    if takeover:
-        yield Situation((*held, *takeover), (*uses_of(T2, judge), *uses_of(T1, judge)))
-        yield from _on_the_way(both_held, habits.after_crash or (), T3, first_step=1)
-    yield Situation(both_held, (present(Role.ACK, T1), *uses_of(T2, judge)))
+def scenario_of(judge: QueueJudge, situation: Situation, call: Call) -> Scenario:
+    """Return the scenario in which the call has the outcome that it has in a plain queue."""
+    return Scenario(situation.prefix, situation.state, call, *steps(judge, situation.state, call)[0])
 
 
-def _on_the_way(
-    start: Calls, recipe: Calls, ticket: Ticket, other_calls: Calls = (), first_step: int = 0
-) -> Iterator[Situation]:
-    """Yield the situation before each call of a recipe, and before the claim that follows it."""
-    way = (*recipe, claim(ticket))
-    for index in range(first_step, len(way)):
-        if way[index].function != WAIT and way[index] != RESTART:
-            yield Situation((*start, *way[:index]), (way[index], *other_calls), way[index:])
-
-
-def scenario_of(judge: QueueJudge, prefix: Calls, call: Call) -> Scenario:
-    """Return the scenario in which each call has the outcome that it has in a plain queue."""
-    state: State = judge.empty
-    for earlier in prefix:
-        state, _ = _plain_step(judge, state, earlier)
-    return Scenario(prefix, state, call, *_plain_step(judge, state, call))
-
-
-def _plain_step(judge: QueueJudge, state: State, call: Call) -> tuple[State, object]:
-    outcomes = steps(judge, state, call)
-    if call == POLL:
-        return next((outcome for outcome in outcomes if outcome[1] is None), outcomes[0])
-    return outcomes[0]
+def needs_own_handles(terms: Terms, situation: Situation, calls: Sequence[Call]) -> bool:
+    """Return whether a snapshot cannot stand in for the prefix, because it closes the handles."""
+    habits = terms.habits
+    if habits.restart_ends_leases and not habits.has_one_process and any(job.tickets for job in situation.jobs):
+        return True
+    earlier = {ticket for job in situation.jobs for ticket in job.tickets}
+    return not habits.tickets_travel and any(presented_ticket(call) in earlier for call in calls)
 
 
 class QueueExploration(Exploration):
-    """The scenarios of the situations."""
+    """The situations, and their scenarios. ``paths`` are those of the search."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Target, paths: Sequence[Reached]) -> None:
         super().__init__(target)
-        assert target.judge
-        self._judge = target.judge
+        self._judge = judge_of(target)
+        self._paths = paths
+
+    @cached_property
+    def situations(self) -> list[Situation]:
+        """The simplest first."""
+        judge = self._judge
+        by_outline: dict[Hashable, Situation] = {}
+        for path in self._paths or [Reached((), ())]:
+            states = final_states(judge, in_sequence(path.operations))
+            outline = _outline(judge.terms, jobs_in(states))
+            if outline is not None and outline not in by_outline:
+                by_outline[outline] = _situation(judge.terms, path.calls, states)
+        return sorted(by_outline.values(), key=lambda situation: max(1, len(situation.jobs)))
+
+    def starts_of(self, role: str) -> list[Start]:
+        """Return each call of a role with its situation, the essential ones first."""
+        seen: set[Hashable] = set()
+        starts = []
+        for situation in self.situations:
+            for call in [call for call in situation.calls if call.function == role]:
+                features = _features(self._judge.terms, situation, call)
+                starts.append(Start(situation, call, is_essential=not features <= seen))
+                seen |= features
+        return sorted(starts, key=lambda start: not start.is_essential)
 
     @cached_property
     def scenarios(self) -> Sequence[Scenario]:
+        """Only the races and the kills can do without a snapshot, which must not end the leases."""
         judge = self._judge
-        return [scenario_of(judge, each.prefix, call) for each in situations(judge) for call in each.calls]
+        situations = [each for each in self.situations if not needs_own_handles(judge.terms, each, ())]
+        return [scenario_of(judge, situation, call) for situation in situations for call in situation.calls]
 
     @cached_property
     def short_scenarios(self) -> Sequence[Scenario]:
@@ -139,14 +124,49 @@ class QueueExploration(Exploration):
 
     def writes(self, random: Random, limit: int) -> list[Call]:  # noqa: ARG002 - there is nothing to choose
         """Return the life of a job in which each role writes, and a second job that waits meanwhile."""
-        habits = self._judge.habits
-        calls = [PUT_A, *habits.after_put, claim(T1)]
-        latest = T1
-        if Role.EXTEND in habits.roles:
-            calls.append(present(Role.EXTEND, latest))
-        for ending, recipe in ((None, habits.after_crash), (Role.NACK, habits.after_nack)):
+        habits = self._judge.terms.habits
+        latest = Ticket(1)
+        calls = [PUT(JOB_NAMES[0]), *habits.after_put, claim(latest)]
+        if EXTEND.name in habits.roles:
+            calls.append(EXTEND(latest))
+        for ending, recipe in ((None, habits.after_crash), (NACK, habits.after_nack)):
             if recipe is not None and RESTART not in recipe:  # each power loss is followed by a restart anyway
-                calls += [present(ending, latest)] if ending else []
+                calls += [ending(latest)] if ending else []
                 latest = Ticket(latest.number + 1)
-                calls += [*recipe, claim(latest)]
-        return [*calls, PUT_B, present(Role.ACK, latest)]
+                calls += claimed_by(latest, [*recipe, POLL])
+        return [*calls, PUT(JOB_NAMES[1]), ACK(latest)]
+
+
+def _outline(terms: Terms, jobs: Jobs) -> Hashable | None:
+    """Return what tells one situation from another, or None for a state that makes none."""
+    if any(job.fences or job.extension_s for job in jobs):
+        return None
+    if len(jobs) == 1:
+        (job,) = jobs
+        stage = stage_of(terms, job)
+        return None if stage.phase is Phase.DONE else (stage, job.way_back, job.holder is None, job.claims > 0)
+    phases = frozenset(phase_of(terms, job) for job in jobs)
+    return phases if phases <= _PHASES_OF_PAIRS else None
+
+
+def _situation(terms: Terms, prefix: Calls, states: set[State]) -> Situation:
+    jobs = jobs_in(states)
+    order = [role.name for role in roles_by_priority(terms)]
+    calls = sorted(calls_with_work(terms, states).values(), key=lambda call: order.index(call.function))
+    ways = [job.way_back for job in jobs if job.way_back is not None] if jobs else [terms.habits.after_put]
+    ways = [way for way in ways if RESTART not in way]  # that would end the other actor, too
+    takeover = claimed_by(next(free_workers(states)), [*min(ways, key=len), POLL]) if ways else ()
+    state = first_by_repr([state for state in states if state.jobs == jobs])
+    return Situation(prefix, state, tuple(calls), takeover)
+
+
+def _features(terms: Terms, situation: Situation, call: Call) -> set[Hashable]:
+    jobs = situation.jobs
+    features: set[Hashable] = {len(jobs)}
+    for job in jobs:
+        phase = phase_of(terms, job)
+        features.add(Phase.EXPIRED if job.holder and phase is not Phase.HELD else phase)
+        features.add(attempt_of(terms, job) is Attempt.LAST and "last attempt")
+        features.add(not (job.holder or job.is_held) and job.failures > 0 and "given back")
+        features.add(presented_ticket(call) in job.stale_tickets and "stale ticket")
+    return features

@@ -1,44 +1,36 @@
 """The techniques for a queue. A default run must suit a pull request, so the rarer faults need a higher effort."""
 
-import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import partial
-from itertools import islice
 
 from fencepost.base.errors import Unsupported
-from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
 from fencepost.gate.building_blocks.random_programs import run_random_programs
-from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.queues.breaches import collecting_breaches
+from fencepost.gate.engine.context import CheckContext, CheckCoverage
+from fencepost.gate.queues.kills import QueueKills
 from fencepost.gate.queues.races import QueueRaces
-from fencepost.gate.queues.situations import roles_with_work
-from fencepost.gate.queues.stories import Stories
+from fencepost.gate.queues.sequential import Sequential
 from fencepost.gate.queues.survey import Survey
-from fencepost.gate.stats import TOTAL
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique, Untried
 from fencepost.gate.techniques.clock.technique import Clock
 from fencepost.gate.techniques.crowd.technique import Crowd
 from fencepost.gate.techniques.forks.technique import Forks
-from fencepost.gate.techniques.kill import Kill, note_missing_failpoints
 from fencepost.gate.techniques.power_cut.technique import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay
 from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions.technique import Versions
-from fencepost.model.queue_guarantees import Role
+from fencepost.gate.violations.violation import Violation
 
 FULL_EFFORT = 2
-PROGRAMS = 24
-KILLED_SCENARIOS: dict[str, int] = {Role.SWEEP: 4, Role.CLAIM: 3}
-"""These roles do different work in different situations. For any other, a timely and a late call are killed."""
+PROGRAMS = 12
 
 
-def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique]:
+def for_queue(techniques: Iterable[Technique], survey: Survey, target: Target) -> list[Technique]:
     """Return the techniques of a queue, given those of any other model."""
-    chosen: list[Technique] = [Stories(survey), QueueRaces(), _KillOfEachRole(), _FewPrograms(), PowerLoss()]
-    # The stories replace the replay. A crowd runs in real time, in which a judge cannot tell whether a lease lasts.
+    exploration = survey.exploration_of(target)
+    chosen = [Sequential(survey), QueueRaces(exploration), QueueKills(exploration), _FewPrograms(), PowerLoss()]
+    # The search replaces the replay. A crowd runs in real time, in which a judge cannot tell whether a lease lasts.
     left_out = {technique.name for technique in chosen} | {Replay.name, Crowd.name, Clock.name}
     for technique in techniques:
         if technique.name in (Threads.name, Forks.name):  # the check file has asked for them
@@ -50,29 +42,14 @@ def for_queue(techniques: Iterable[Technique], survey: Survey) -> list[Technique
     return chosen
 
 
-class _KillOfEachRole(Kill):
-    def parts(self, target: Target) -> Sequence[str]:
-        return [part for part in super().parts(target) if part in (*roles_with_work(target), FIRST_OPEN)]
-
-    def run(self, context: CheckContext) -> None:
-        if context.part == FIRST_OPEN:
-            super().run(context)
-            return
-        scenarios = sorted(context.exploration.scenarios_of(context.part), key=lambda scenario: len(scenario.prefix))
-        context.stats[TOTAL] += len(scenarios)
-        limit = math.ceil(KILLED_SCENARIOS.get(context.part, 2) * max(1, context.effort))
-        with context.session, collecting_breaches(context) as breaches:
-            for scenario in islice(filter(context.set_up, scenarios), limit):
-                breaches.run(partial(self.run_scenario, context, scenario))
-        note_missing_failpoints(context)
-
-
 class _FewPrograms(Programs):
+    """Random sequences are longer than those of the search, and follow no guess about which states are alike."""
+
     def parts(self, target: Target) -> Sequence[str]:
         return super().parts(target)[:1]
 
     def run(self, context: CheckContext) -> None:
-        run_random_programs(context, context.session, PROGRAMS)
+        _run_until_repeated(context, lambda context: run_random_programs(context, context.session, PROGRAMS))
 
 
 class _AtFullEffort(Technique):
@@ -90,4 +67,19 @@ class _AtFullEffort(Technique):
     def run(self, context: CheckContext) -> None:
         if context.effort < FULL_EFFORT:
             raise Unsupported(f"for a queue, it runs from --effort {FULL_EFFORT} on")
-        self._technique.run(context)
+        _run_until_repeated(context, self._technique.run)
+
+
+def _run_until_repeated(context: CheckContext, run: Callable[[CheckContext], None]) -> None:
+    """Run a check. If it breaks a guarantee, it must do so again with a new storage, new snapshots and new handles."""
+    choices = context.random.getstate()
+    try:
+        run(context)
+    except Violation as violation:
+        if violation.guarantee is None:
+            raise
+        context.random.setstate(choices)
+        context.current_session = None
+        context.coverage = CheckCoverage()
+        run(context)
+        context.coverage.gap = f"a trial has broken {violation.guarantee.name}, but not when it was repeated"

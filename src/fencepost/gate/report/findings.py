@@ -32,6 +32,7 @@ def result_of_violation(
         diagnostic=diagnostic,
         clauses=citations(clauses),
         also_broken=list(violation.also_broken),
+        culprit=violation.culprit.call.function if violation.culprit else "",
         state=list(violation.state),
         files=dict(violation.files),
         without_fault=without_fault,

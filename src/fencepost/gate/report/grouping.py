@@ -50,9 +50,12 @@ def group_problems(outcomes: Iterable[CheckOutcome]) -> list[Group]:
             specific_causes.setdefault(_circumstances(outcome, finding.diagnostic), _cause(outcome))
 
     members: dict[Hashable, list[CheckOutcome]] = {}
+    causes_by_write: dict[Hashable, Hashable] = {}
     for outcome in problems:
         cause = _cause(outcome)
         finding = outcome.result.finding
+        if finding and (write := _harmful_write(outcome, finding)):
+            cause = causes_by_write.setdefault(write, cause)
         if finding and not finding.framework and finding.diagnostic.kind.is_general:
             cause = specific_causes.get(_circumstances(outcome, finding.diagnostic), cause)
         members.setdefault(cause, []).append(outcome)
@@ -86,6 +89,14 @@ def _cause(outcome: CheckOutcome) -> Hashable:
         diagnostic.trigger,
         tuple(result.finding.clauses) or technique,
     )
+
+
+def _harmful_write(outcome: CheckOutcome, finding: Finding) -> tuple[Hashable, ...] | None:
+    """Return the line at which sequential calls break a guarantee. One missing condition there often breaks several."""
+    location = finding.diagnostic.location
+    if finding.culprit and location:  # the line alone may be that of a helper which runs any statement
+        return outcome.file, finding.culprit, location.path, location.line, outcome.result.status
+    return None
 
 
 def _circumstances(outcome: CheckOutcome, diagnostic: Diagnostic) -> Hashable:

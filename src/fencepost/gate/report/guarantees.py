@@ -1,12 +1,25 @@
-"""The table that says what has become of each guarantee of a queue."""
+"""The table that says what has become of each guarantee of a queue.
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+A guarantee is ``broken`` only if the run has reported that, and ``kept`` only if a trial could have broken it.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import StrEnum
 
+from fencepost.base.text import counted
 from fencepost.gate.report.outcomes import CheckOutcome
-from fencepost.gate.results import GuaranteeTable
-from fencepost.model.queue_guarantees import GUARANTEES
+from fencepost.gate.results import GuaranteeTable, Status
+from fencepost.gate.stats import Stats
+from fencepost.model.conventions import Guarantee
+from fencepost.model.queues.guarantees import GUARANTEES
+
+SEQUENCE = "sequence"
+TRIALS_BY_TECHNIQUE = {"programs": SEQUENCE, "interleave": "race", "kill": "kill"}
+"""The kinds of trial that a row counts. The sequences of the search are in the ``GuaranteeTable``."""
+
+_REMARKS = {Status.FAILED: "", Status.WARNING: " (a warning)", Status.KNOWN: " (accepted)"}
 
 
 class Standing(StrEnum):
@@ -24,45 +37,73 @@ class GuaranteeRow:
     standing: Standing
     text: str
     """The sentence of the guarantee, or why it was not tried."""
+    evidence: Mapping[str, int] = field(default_factory=dict)
+    """If it is kept: how many trials of each kind could have broken it."""
 
 
 @dataclass(frozen=True)
 class QueueSummary:
     file: str
     measured: str
+    searched: str
     rows: Sequence[GuaranteeRow]
-    caveat: str
-    """Why "kept" says less than usual, if it does."""
+    caveats: Sequence[str]
+    """Why "kept" says less than it might."""
 
     @property
     def heading(self) -> str:
         return f"guarantees of {self.file}"
 
 
-def summarize(
-    file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome], *, ran_all_checks: bool
-) -> QueueSummary:
+def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> QueueSummary:
     """Combine what was known when a file was loaded with what its checks have found."""
-    findings = [outcome.result.finding for outcome in outcomes if outcome.file == file and outcome.result.finding]
-    broken = set(table.broken).union(*({finding.diagnostic.guarantee, *finding.also_broken} for finding in findings))
-    rows = []
-    for guarantee in GUARANTEES:
-        name = guarantee.name
-        if name in broken:
-            rows.append(GuaranteeRow(name, Standing.BROKEN, guarantee.sentence))
-        elif name in table.waived:
-            rows.append(GuaranteeRow(name, Standing.WAIVED, guarantee.sentence))
-        elif name in table.untried:
-            rows.append(GuaranteeRow(name, Standing.UNTRIED, table.untried[name]))
-        else:
-            rows.append(GuaranteeRow(name, Standing.KEPT, guarantee.sentence))
+    outcomes = [outcome for outcome in outcomes if outcome.file == file]
+    stats = Stats()
+    for outcome in outcomes:
+        stats.update(outcome.result.stats)
+    caveats = [stat.explanation for stat, count in stats.items() if count and stat.explanation]
+    if any(map(_has_stopped_early, outcomes)):
+        caveats.append("a check has ended at an error that breaks no guarantee, and may not have tried all")
+    rows = [_row(guarantee, table, outcomes) for guarantee in GUARANTEES]
+    return QueueSummary(file, table.measured, table.searched, rows, caveats)
 
-    caveat = ""
-    if not ran_all_checks:
-        caveat = "not all checks have run, so a guarantee that is kept here may still be broken by a race or a fault"
-    elif any(outcome.file == file and _has_stopped_early(outcome) for outcome in outcomes):
-        caveat = "a check has ended at an error that breaks no guarantee, and may not have tried all"
-    return QueueSummary(file, table.measured, rows, caveat)
+
+def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
+    name = guarantee.name
+    statuses = {outcome.result.status for outcome in outcomes if name in _broken_in(outcome)}
+    if name in table.broken and any(outcome.result.status is Status.FAILED for outcome in outcomes):
+        statuses = statuses or {Status.FAILED}  # as when -x has stopped the run at another one
+    for status, remark in _REMARKS.items():
+        if status in statuses:
+            text = table.contradicted.get(name, guarantee.sentence) if remark else guarantee.sentence
+            return GuaranteeRow(name, Standing.BROKEN, text + remark)
+    if name in table.waived:
+        return GuaranteeRow(name, Standing.WAIVED, guarantee.sentence)
+    if name in table.broken:
+        return GuaranteeRow(name, Standing.UNTRIED, f"the search has broken it; to see how, run guarantees[{name}]")
+    if statuses:
+        return GuaranteeRow(name, Standing.UNTRIED, "a trial has broken it, but its reproducer has not")
+    if name in table.contradicted:
+        return GuaranteeRow(name, Standing.BROKEN, table.contradicted[name] + _REMARKS[Status.WARNING])
+    return _row_by_evidence(guarantee, table, outcomes)
+
+
+def _row_by_evidence(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
+    name = guarantee.name
+    evidence = Counter(dict.fromkeys(TRIALS_BY_TECHNIQUE.values(), 0))
+    evidence[SEQUENCE] = table.tested.get(name, 0)
+    for outcome in outcomes:
+        if kind := TRIALS_BY_TECHNIQUE.get(outcome.check.technique):
+            evidence[kind] += outcome.result.tested.get(name, 0)
+    if not evidence.total():
+        return GuaranteeRow(name, Standing.UNTRIED, table.untried[name])
+    counts = ", ".join(counted(count, kind) if count else f"no {kind}" for kind, count in evidence.items())
+    return GuaranteeRow(name, Standing.KEPT, f"{guarantee.sentence} ({counts})", evidence)
+
+
+def _broken_in(outcome: CheckOutcome) -> set[str]:
+    finding = outcome.result.finding
+    return {finding.diagnostic.guarantee, *finding.also_broken} if finding else set()
 
 
 def _has_stopped_early(outcome: CheckOutcome) -> bool:

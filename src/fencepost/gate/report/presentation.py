@@ -116,6 +116,8 @@ def group_notes(run: Run, group: Group) -> list[str]:
         notes.append(
             f"the damaged files from the `{evidence.technique}` check are in {relative_path(evidence.directory)}"
         )
+    if others := _other_guarantees(group):
+        notes.append(f"the same line also breaks {listed(others)}")
     if finders := _other_finders(group):
         notes.append(f"also found by {listed(finders)}")
     if _may_follow_from_sequential_bug(run, group):
@@ -144,6 +146,11 @@ def _may_follow_from_sequential_bug(run: Run, group: Group) -> bool:
         return False
     bugs = [other for other in run.groups if other.status is Status.FAILED and other.best.file == group.best.file]
     return any(bug.finding and bug.finding.diagnostic.trigger is Trigger.NONE for bug in bugs)
+
+
+def _other_guarantees(group: Group) -> list[str]:
+    names = {outcome.result.finding.diagnostic.guarantee for outcome in group.others if outcome.result.finding}
+    return sorted(names - {"", group.finding.diagnostic.guarantee}) if group.finding else []
 
 
 def _other_finders(group: Group) -> list[str]:

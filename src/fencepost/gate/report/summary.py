@@ -32,8 +32,9 @@ def render(run: Run) -> str:
         lines.append(f"| {' | '.join(cells)} |")
     for queue in run.queues:
         lines += ["", f"### The {markdown_text(queue.heading)}", "", f"Measured: {markdown_text(queue.measured)}."]
+        lines += ["", f"Searched: {markdown_text(queue.searched)}."]
         lines += ["", "| Guarantee | Status | Details |", "|---|---|---|"]
         lines += [f"| {row.name} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
-        if queue.caveat:
-            lines += ["", f"**Note:** {queue.caveat}"]
+        for caveat in queue.caveats:
+            lines += ["", f"**Note:** {markdown_text(caveat)}"]
     return "\n".join(lines) + "\n"

@@ -111,11 +111,12 @@ def _guarantee_lines(queue: QueueSummary, width: int | None) -> list[Text]:
     name_width = max(len(row.name) for row in queue.rows)
     label_width = max(len(row.standing) for row in queue.rows)
     lines = [Text(queue.heading, styles.STRONG), *styles.hanging(Text("  measured: "), queue.measured, width)]
+    lines += styles.hanging(Text("  searched: "), queue.searched, width)
     for row in queue.rows:
         label = (f"{row.standing:<{label_width}}", _STANDING_STYLES[row.standing])
         lines += styles.hanging(Text.assemble(f"  {row.name:<{name_width}}  ", label, "  "), row.text, width)
-    if queue.caveat:
-        lines += styles.hanging(Text("  note: "), queue.caveat, width)
+    for caveat in queue.caveats:
+        lines += styles.hanging(Text("  note: "), caveat, width)
     return lines
 
 

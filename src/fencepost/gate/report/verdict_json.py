@@ -131,6 +131,8 @@ def _encode_queue(queue: QueueSummary) -> JsonObject:
         "measured": queue.measured,
         "guarantees": {row.name: row.standing.value for row in queue.rows},
         "untried": {row.name: row.text for row in queue.rows if row.standing is Standing.UNTRIED},
+        "searched": queue.searched,
+        "evidence": {row.name: dict(row.evidence) for row in queue.rows if row.standing is Standing.KEPT},
     }
 
 

@@ -18,9 +18,9 @@ from fencepost.gate.target.frameworks import uses_django
 from fencepost.gate.target.functions import CheckFunction, CloseStyle
 from fencepost.gate.violations.timeline import CancelledCall, format_result
 from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.conventions import Answer, Conventions
 from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.model.queue_guarantees import Role
 from fencepost.program.django_connections import django_connection_of
 from fencepost.program.recovery import as_if_already_open
 from fencepost.program.skipped_time import skip_time
@@ -64,8 +64,7 @@ class CallWriter:
     """Writes the calls of one program, and records what they print.
 
     ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
-    ``close`` function. For ``generated_in`` and ``recovered_parts``, see ``Target``. ``has_roles`` says that the model
-    is ``QueueGuarantees``: the check has then reduced each result to what its role says, and waits are long.
+    ``close`` function. For ``generated_in``, ``recovered_parts`` and ``conventions``, see ``Target``.
 
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
@@ -79,8 +78,8 @@ class CallWriter:
         is_inferred: bool,
         close_style: CloseStyle,
         generated_in: Callable[[str], Places],
+        conventions: Conventions,
         recovered_parts: Sequence[Part] = (),
-        has_roles: bool = False,
         sets_server_clock: bool = False,
     ) -> None:
         self.check_file = check_file
@@ -96,7 +95,8 @@ class CallWriter:
         self.undoes_recovery = False
         """Whether the handles that are opened now stand for ones that were open all along; see ``Restarts``."""
         self._is_inferred = is_inferred
-        self._has_roles = has_roles
+        self._conventions = conventions
+        self.skips_time = conventions.has_long_waits
         self.sets_server_clock = sets_server_clock
         self._generated_in = generated_in
         self._close_style = close_style
@@ -189,13 +189,13 @@ class CallWriter:
     def _returning(self, call: Call, values: Sequence[object], result: object, display: OutcomeDisplay) -> list[str]:
         function = self.check_file.function(call.function)
         label = display.label(call.function, "returned")
-        is_ignored = self._has_roles and call.function in (Role.PUT, Role.SWEEP)
-        if result is None and (function.returns_nothing or is_ignored) and not display.is_wrong:
+        answer = self._conventions.answer_of(call.function)
+        if result is None and (function.returns_nothing or answer is Answer.NOTHING) and not display.is_wrong:
             return [as_statement(function, values), *(self.announce(label) if display.prints else [])]
 
         is_printed = display.prints or display.is_wrong
-        if self._has_roles and is_printed:
-            assignments, expression = self._answer_of_queue(function, values, call.ticket, result)
+        if answer is not Answer.AS_RETURNED and is_printed:
+            assignments, expression = self._reduced_answer(function, values, call.ticket, result)
         else:
             assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)
         if self._is_inferred and isinstance(result, list) and _returns_iterator(function):
@@ -229,10 +229,10 @@ class CallWriter:
         result = self.names.variable("result")
         return [f"{result}, {ticket_name} = {expression}"], result
 
-    def _answer_of_queue(
+    def _reduced_answer(
         self, function: CheckFunction, values: Sequence[object], ticket: Ticket | None, result: object
     ) -> tuple[list[str], str]:
-        """Like ``_evaluation``. The lines also work if the bug is fixed, and a claim finds nothing."""
+        """Like ``_evaluation``, for a result that the check has reduced. The lines also work if there is no ticket."""
         expression = as_expression(function, values)
         if ticket is None:
             return [], expression if result is None else f"bool({expression})"
@@ -240,7 +240,7 @@ class CallWriter:
         return [f"{job}, {self.names.ticket(ticket)} = ({expression}) or (None, None)"], job
 
     def _wait(self, seconds: float) -> str:
-        if not self._has_roles:
+        if not self.skips_time:
             return f"time.sleep({seconds})"
         return f"{skip_time.__name__}({seconds:g}{', on_server=True' if self.sets_server_clock else ''})"
 

@@ -96,8 +96,8 @@ class Frame:
             close_style=target.close_style,
             generated_in=target.generated_in,
             recovered_parts=target.recovered_parts,
-            has_roles=target.judge is not None,
-            sets_server_clock=bool(target.judge and target.storage.clock_file()),
+            conventions=target.conventions,
+            sets_server_clock=bool(target.conventions.has_long_waits and target.storage.clock_file()),
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup

@@ -12,9 +12,9 @@ from fencepost.gate.reproducer.lines import define_function, paragraphs
 from fencepost.gate.reproducer.names import letter_of
 from fencepost.gate.reproducer.steps import Step, sleep_s
 from fencepost.gate.reproducer.symptoms import Symptom, WrongCall, expected_of_last_step
-from fencepost.gate.violations.faults import KilledAt, Scheduled, Turn
-from fencepost.gate.violations.timeline import FaultEvent
-from fencepost.model.base import WAIT
+from fencepost.gate.violations.faults import Killed, KilledAt, Scheduled, Turn
+from fencepost.gate.violations.timeline import FaultEvent, ProbesBegin
+from fencepost.model.base import RESTART, WAIT
 from fencepost.model.clients import KILL
 from fencepost.model.history import Operation
 from fencepost.program.turns import CALL, END, SIGKILL, TURN_TIMEOUT_S, begin_call, in_turns
@@ -30,6 +30,7 @@ class _Process:
     calls: int = 0
     """How often ``lines`` has ``begin_call()`` so far."""
     has_handle: bool = False
+    is_killed: bool = False
 
 
 class _OpenHandle(HandleWriter):
@@ -47,6 +48,7 @@ class HolderWriter:
         self._calls = calls
         self._symptom = symptom
         self._processes: dict[int, _Process] = {}
+        self._ended: list[_Process] = []
         self._turns: list[str] = []
         self._point_names: set[str] = set()
         self._has_waits = False
@@ -54,7 +56,9 @@ class HolderWriter:
     def steps(self, steps: Sequence[Step]) -> list[str]:
         for step in steps:
             is_last = step is steps[-1]
-            if isinstance(step, Operation):
+            if isinstance(step, ProbesBegin):
+                self._end_processes()
+            elif isinstance(step, Operation):
                 self._operation(step, is_last=is_last)
             elif isinstance(step, FaultEvent) and isinstance(step.fault, Scheduled):
                 self._race(step, step.fault.turns, is_last=is_last)
@@ -63,9 +67,10 @@ class HolderWriter:
 
         definitions = [
             in_own_loop_if_needed(define_function(process.name, [*process.lines, "begin_call()  # stay alive"]))
-            for process in self._processes.values()
+            for process in [*self._ended, *self._processes.values()]
         ]
-        timeout_s = sleep_s(steps) + (TURN_TIMEOUT_S if self._has_waits else CALL_TIMEOUT_S)
+        sleeps_s = 0 if self._calls.skips_time else sleep_s(steps)
+        timeout_s = sleeps_s + (TURN_TIMEOUT_S if self._has_waits else CALL_TIMEOUT_S)
         watchers = watchers_for(self._point_names, self._calls.dialect)
         self.tools += watchers
         return paragraphs(*definitions, [f"# {EXPLANATION}", *call_of_in_turns(self._turns, watchers, timeout_s)])
@@ -73,7 +78,12 @@ class HolderWriter:
     def _operation(self, operation: Operation, *, is_last: bool) -> None:
         function = operation.call.function
         if function == KILL:
-            self._add_turn(self._processes[operation.client], SIGKILL)
+            self._kill(self._processes[operation.client])
+            return
+        if operation.call == RESTART:
+            self._end_processes()
+            self._opened(operation.client)
+            self._end_processes()
             return
         process = self._process_of(operation.client) if function == WAIT else self._opened(operation.client)
         display = OutcomeDisplay(
@@ -86,6 +96,10 @@ class HolderWriter:
 
     def _fault(self, event: FaultEvent, *, is_last: bool) -> None:
         process = self._opened(event.operation.client)
+        if isinstance(event.fault, Killed):  # after the call; within one, it is ``KilledAt``
+            self._operation(event.operation, is_last=is_last)
+            self._kill(process)
+            return
         handle = _OpenHandle(self._calls, is_new_storage=False)
         expectation = self._expectation(is_last=is_last)
         is_wrong = is_last and isinstance(self._symptom, WrongCall)
@@ -102,7 +116,7 @@ class HolderWriter:
         self.tools += writer.tools
         if isinstance(event.fault, KilledAt):
             self._pause_in_call(process, event.fault.point, f"a part of {event.operation.call}")
-            self._add_turn(process, SIGKILL)
+            self._kill(process)
         else:
             self._finish_call(process, str(event.operation.call))
 
@@ -121,8 +135,22 @@ class HolderWriter:
                 self._finish_call(process, "the rest of its call")
             elif turn.point_name == CALL:
                 self._add_turn(process, f"{CALL} {earlier_calls[turn.actor] + int(turn.point.split()[-1])}")
-            else:  # only the last call of an actor uses the storage
-                self._pause_in_call(process, turn.point, f"up to {turn.request}")
+            else:
+                number = earlier_calls[turn.actor] + turn.call
+                self._pause_in_call(process, turn.point_in_call, f"up to {turn.request}", number)
+
+    def _kill(self, process: _Process) -> None:
+        self._add_turn(process, SIGKILL)
+        process.is_killed = True
+
+    def _end_processes(self) -> None:
+        """Close all handles, last opened first. Any later call is made by a new process."""
+        for process in reversed(self._processes.values()):
+            if process.has_handle and not process.is_killed and (lines := self._calls.close()):
+                self._add_call(process, lines)
+                self._finish_call(process, "close()")
+        self._ended += self._processes.values()
+        self._processes = {}
 
     def _call_lines(self, operation: Operation, display: OutcomeDisplay) -> list[str]:
         return self._calls.call(operation.call, operation.result, operation.client, display)
@@ -132,9 +160,11 @@ class HolderWriter:
         return self._calls.expect(expected) if is_last and expected is not None else []
 
     def _process_of(self, client: int) -> _Process:
-        """The letters follow the order of appearance, as in the timeline."""
+        """The letters follow the order of appearance, as in the timeline. A killed process is replaced."""
+        if client in self._processes and self._processes[client].is_killed:
+            self._ended.append(self._processes.pop(client))
         if client not in self._processes:
-            letter = letter_of(len(self._processes))
+            letter = letter_of(len(self._ended) + len(self._processes))
             self._processes[client] = _Process(letter, self._calls.names.variable(f"process_{letter.lower()}"))
         return self._processes[client]
 
@@ -154,9 +184,10 @@ class HolderWriter:
     def _finish_call(self, process: _Process, comment: str) -> None:
         self._add_turn(process, f"{CALL} {process.calls + 1}", comment)
 
-    def _pause_in_call(self, process: _Process, point: str, comment: str) -> None:
+    def _pause_in_call(self, process: _Process, point: str, comment: str, call: int = 0) -> None:
+        """Pause in the call with this number, or else in the last one."""
         self._point_names.add(point.rpartition(" ")[0])
-        self._add_turn(process, f"{CALL} {process.calls}, {point}", comment)
+        self._add_turn(process, f"{CALL} {call or process.calls}, {point}", comment)
 
     def _add_turn(self, process: _Process, point: str, comment: str = "") -> None:
         self._turns.append(turn_argument(process.name, point, comment))

@@ -1,13 +1,16 @@
 """The names that a reproducer gives to its own variables and functions."""
 
+from string import ascii_uppercase
+
 from fencepost.gate.reproducer.check_file import CheckFile
 from fencepost.gate.reproducer.renaming import unused_name
 from fencepost.model.base import Ticket
 
 
 def letter_of(client: int) -> str:
-    """Return "A" for the first client, "B" for the second, and so on."""
-    return chr(ord("A") + client)
+    """Return "A" for the first client, "B" for the second, and so on. After "Z" comes "AA"."""
+    rounds, index = divmod(client, len(ascii_uppercase))
+    return (letter_of(rounds - 1) if rounds > 0 else "") + ascii_uppercase[index]
 
 
 class Names:

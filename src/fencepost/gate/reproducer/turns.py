@@ -7,7 +7,7 @@ from itertools import groupby
 
 from fencepost.findings.sql_text import shown
 from fencepost.gate.violations.faults import Turn
-from fencepost.program.turns import END
+from fencepost.program.turns import CALL, END
 from fencepost.schedules.executions import Action, Execution, Wait
 from fencepost.storage.guard.addresses import ServerKind
 
@@ -23,14 +23,8 @@ def turns_of(execution: Execution, server: ServerKind | None = None) -> tuple[Tu
     turns = []
     for actor, group in groupby(range(len(actions)), key=lambda index: actions[index].actor):
         *_, last = group
-        later = [(point, action) for index, point, action in _pauses(actions, actor) if index > last]
-        waits = _is_blocked(actions[last])
-        if later:
-            point, action = later[0]
-            request = shown(action.request.text, REQUEST_WIDTH) if action.request else ""
-            turns.append(Turn(actor, point, request, waits))
-        else:
-            turns.append(Turn(actor, END, waits=waits))
+        later = [turn for index, turn in _pauses(actions, actor) if index > last]
+        turns.append(replace(later[0] if later else Turn(actor, END), waits=_is_blocked(actions[last])))
     return tuple(turns)
 
 
@@ -47,16 +41,24 @@ def _as_sent(actions: Sequence[Action]) -> list[Action]:
     return sent
 
 
-def _pauses(actions: Sequence[Action], actor: int) -> Iterator[tuple[int, str, Action]]:
-    """Yield each action of an actor before which it can be paused, with its index and its point."""
+def _pauses(actions: Sequence[Action], actor: int) -> Iterator[tuple[int, Turn]]:
+    """Yield the index of each action of an actor before which it can be paused, with the turn that ends there."""
     counts: Counter[str] = Counter()
+    before_call: Counter[str] = Counter()
     was_blocked = False
     for index, action in enumerate(actions):
         if action.actor != actor:
             continue
         if action.marks and not was_blocked:  # a process continues by itself when it gets a lock
-            yield index, f"{action.marks[0]} {counts[action.marks[0]] + 1}", action
-        counts.update(action.marks)
+            mark = action.marks[0]
+            number = counts[mark] + 1
+            request = shown(action.request.text, REQUEST_WIDTH) if action.request else ""
+            point_in_call = f"{mark} {number - before_call[mark]}"
+            yield index, Turn(actor, f"{mark} {number}", request, call=counts[CALL], point_in_call=point_in_call)
+        for mark in action.marks:
+            counts[mark] += 1
+            if mark == CALL:
+                before_call = counts.copy()
         was_blocked = _is_blocked(action)
 
 

@@ -33,7 +33,15 @@ from fencepost.gate.reproducer.symptoms import (
 )
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import PowerRestored, TimelineStep, format_result, operations_in
-from fencepost.gate.violations.violation import AcrossVersions, FirstOpens, Listing, LockHolders, OpenOnly, Violation
+from fencepost.gate.violations.violation import (
+    AcrossVersions,
+    FirstOpens,
+    Listing,
+    LockHolders,
+    OpenOnly,
+    OwnHandles,
+    Violation,
+)
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.power_loss import integrity_check
@@ -76,7 +84,7 @@ def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Dra
             return _opening(Frame(target, symptom, several_handles=clients > 1), clients)
         case FirstOpens(first, second):
             return _racing_first_opens(Frame(target, symptom, several_handles=True), first, second)
-        case LockHolders():
+        case LockHolders() | OwnHandles():
             return _in_several_processes(Frame(target, symptom, several_handles=False), steps)
         case Listing() as listing:
             return replace(write_listing(listing), import_roots=import_roots(target))

@@ -21,10 +21,8 @@ from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warn
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.inference.random_orders import find_random_orders, random_order_warnings
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
-from fencepost.gate.queues.measurement import measure
-from fencepost.gate.queues.situations import QueueExploration
-from fencepost.gate.queues.stories import find_witnesses
-from fencepost.gate.queues.survey import TICKETS_STAY, Survey
+from fencepost.gate.queues.survey import Survey, measure_queue, search_queue
+from fencepost.gate.queues.table import table_of, warnings_of
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Priority, Result, Status, Variants
@@ -37,10 +35,12 @@ from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, Tim
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.module_state import Variable
+from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile
 from fencepost.gate.techniques.interleave.technique import Interleave
 from fencepost.gate.techniques.replay import Replay, repeat_baseline
+from fencepost.model.queues.judge import QueueJudge
 
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
@@ -70,7 +70,7 @@ class CallSuite(Suite):
         self._may_reuse_handles = True
         self._may_use_threads = True
         self._require_working_file(path)
-        self._survey = self._survey_queue() if target.judge else None
+        self._survey = self._survey_queue() if isinstance(target.model, QueueJudge) else None
         self._techniques = {technique.name: technique for technique in techniques_for(self._target, self._survey)}
 
     def describe(self) -> Ready:
@@ -89,7 +89,7 @@ class CallSuite(Suite):
             techniques=infos,
             # Another runner may miss a random order, and must not blame a fault for it.
             must_repeat=bool(self._target.recovered_parts) or has_random_orders,
-            guarantees=survey.table(self._target.judge) if survey and self._target.judge else None,
+            guarantees=table_of(survey) if survey else None,
             survey=survey.encode() if survey else "",
         )
 
@@ -193,27 +193,29 @@ class CallSuite(Suite):
                 post(Topic.UNCHECKED, warning)
 
     def _survey_queue(self) -> Survey:
-        """Measure a queue and tell its stories, unless another runner has, and let the model follow the result."""
+        """Measure a queue and search it, unless another runner has, and let the model follow the result."""
         if self._settings.survey:
             survey = Survey.decode(self._settings.survey)
         else:
-            measured = self._run(_measure_queue, Profile(), Check("measure", part="")).result
+            measured = self._run(measure_queue, Profile(), Check("measure", part="")).result
             if not measured.output:
                 raise ConfigError(
                     f"cannot measure the queue: {measured.message}" if measured.finding else measured.message
                 )
             survey = Survey.decode(measured.output[0])
             self._follow(survey)
-            if told := self._run(_tell_stories, Profile(), Check("stories", part="")).result.output:
-                survey = Survey.decode(told[0])
+            check = Check("search", part="", effort=self._settings.effort)
+            if searched := self._run(search_queue, Profile(), check).result.output:
+                survey = Survey.decode(searched[0])
         self._follow(survey)
-        if not survey.habits.tickets_travel:
-            post(Topic.UNCHECKED, f"{self._target.function('claim').line}: {TICKETS_STAY}")
+        for warning in warnings_of(survey):
+            post(Topic.UNCHECKED, f"{location_of(self._target.module, 'MODEL')}: {warning}")
         return survey
 
     def _follow(self, survey: Survey) -> None:
-        self._target = survey.applied_to(self._target)
-        self._explorations = {(): QueueExploration(self._target)}
+        exploration = survey.exploration_of(self._target)
+        self._target = exploration.target
+        self._explorations = {(): exploration}
 
     # Variants of the model
 
@@ -336,20 +338,6 @@ def _with_races_first(checks: list[Check]) -> list[Check]:
 def _open_and_close(context: CheckContext) -> None:
     with context.session:
         pass
-
-
-def _measure_queue(context: CheckContext) -> None:
-    with context.session as session:
-        habits = measure(session)
-    context.output.append(Survey(habits, context.target.recovered_parts).encode())
-
-
-def _tell_stories(context: CheckContext) -> None:
-    judge = context.target.judge
-    assert judge
-    with context.session as session:
-        witnesses = find_witnesses(session, judge)
-    context.output.append(Survey(judge.habits, context.target.recovered_parts, witnesses).encode())
 
 
 def _list_module_state(context: CheckContext) -> None:

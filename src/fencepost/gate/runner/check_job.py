@@ -85,6 +85,7 @@ class CheckJob(ChildJob[CheckReport]):
         _count_uncompared_effects(context)
 
         warning = self._unaccepted_warning(context)
+        tested = dict(context.current_session.tested) if context.current_session else {}  # before any shrinking
         report = self._report_return(context) if error is None else self._report_error(context, error)
         if report.result.status.found_nothing or not report.result.stopped_at_finding:
             report = self._report_set_aside(context) or report
@@ -98,6 +99,7 @@ class CheckJob(ChildJob[CheckReport]):
             stats=coverage.stats,
             disturbed=sorted(coverage.disturbed),
             explored=coverage.explored,
+            tested=tested,
             passed_over=list(self._passed_over),
         )
         return replace(report, result=result)

@@ -22,6 +22,8 @@ from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
 
 def without_faults(context: CheckContext, violation: Violation) -> Violation | None:
     """Return the shrunk violation if the same calls fail when they are simply made one after another."""
+    if violation.culprit:  # only a shrunk sequence has one
+        return violation
     operations = violation.operations
     if not operations or violation.layout is not None or not context.target.traits.simplifies_findings:
         return None

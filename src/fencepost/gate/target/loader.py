@@ -22,9 +22,10 @@ from fencepost.gate.target.syntax import location_of, syntax_tree
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Model
 from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
-from fencepost.model.queue_guarantees import QueueGuarantees
-from fencepost.model.queue_habits import Habits
-from fencepost.model.queue_judge import QueueJudge
+from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.options import QueueGuarantees
+from fencepost.model.queues.terms import Terms
 from fencepost.storage.guard.rules import guard
 
 
@@ -64,7 +65,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
     model = Model() if is_inferred else getattr(module, "MODEL", None)
     if isinstance(model, QueueGuarantees):
-        model = QueueJudge(options=model, habits=Habits(roles=defined_roles(module)))
+        model = QueueJudge(Terms(model, Habits(roles=defined_roles(module))))
     if not isinstance(model, Model):
         reader.reject("MODEL", "QueueGuarantees() or an instance of fencepost.Model")
     target = Target(
@@ -137,5 +138,5 @@ def _validate(target: Target, file_name: str) -> None:
                 f"{location_of(target.module, option)}: {option} cannot be used with an async open(),"
                 f" whose handle belongs to one event loop; remove {option}"
             )
-    if not (target.is_inferred or target.observer or target.model.probes):
+    if not (target.is_inferred or target.observer or target.model.probes or target.conventions.inquiry(())):
         raise ConfigError(f"{file_name}: cannot read the stored state; define observe(path) or Model.probes")

@@ -14,11 +14,12 @@ from fencepost.gate.target.functions import CheckFunction, CloseStyle, function_
 from fencepost.gate.target.module_state import ModuleState
 from fencepost.gate.target.options import Options
 from fencepost.gate.target.setup import CompletedSetup
-from fencepost.gate.violations.violation import Clause, Reading
+from fencepost.gate.violations.violation import Clause, Reading, Violation
 from fencepost.model.base import WAIT, Call, Model
+from fencepost.model.conventions import Conventions
 from fencepost.model.generated import Places
 from fencepost.model.history import Operation
-from fencepost.model.queue_judge import QueueJudge
+from fencepost.model.queries import conventions_of
 from fencepost.storage.base import Storage
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import Part
@@ -32,6 +33,8 @@ class Traits:
     """No operation reads a clock, sleeps, is a coroutine or returns a ticket, so calls need no bookkeeping."""
     has_stateless_handles: bool = False
     """All state is in the storage. A client needs no thread of its own, and a process can serve many trials."""
+    may_reuse_handles: bool = True
+    """Nothing is known to stay in a handle that would disturb the next trial."""
     may_wrap_lock_errors: bool = True
     """An error that was raised while a lock error was being handled counts as a lock error, whatever its type."""
     may_have_mistakes: bool = True
@@ -56,6 +59,8 @@ class Target:
     """Returns where the results of an operation, or of ``observe``, have values that differ in each run."""
     lenient_readings: Callable[[Model, Sequence[Operation], Collection[Any]], Sequence[Reading]] | None = None
     """Returns the ways in which a race that the model forbids in these states is probably harmless."""
+    shrinker: Callable[[Any, Sequence[Operation]], Violation | None] | None = None
+    """Takes the place of ``shrink_calls``, and has the same arguments."""
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
@@ -88,23 +93,23 @@ class Target:
         return callable(getattr(self.module, name, None)) and self.function(name).is_coroutine
 
     @property
-    def judge(self) -> QueueJudge | None:
-        """The model, if the check file has asked for ``QueueGuarantees``."""
-        return self.model if isinstance(self.model, QueueJudge) else None
+    def conventions(self) -> Conventions:
+        return conventions_of(self.model)
 
     def require_exact_model(self) -> None:
         """Raise ``ConfigError`` for a model that has no states to explore, and does not know the results of calls."""
-        if self.judge:
+        if not self.conventions.is_exact:
             raise ConfigError(f"{self.name}: only `fencepost gate` and `fencepost chaos` can use QueueGuarantees")
 
     def client_for(self, call: Call, default: int = 0) -> int:
         """Return the client that must make a call, or ``default`` if any may."""
-        return self.judge.worker_of(call, default) if self.judge else default
+        client = self.conventions.client_for(call)
+        return default if client is None else client
 
     @property
     def depends_on_time(self) -> bool:
         """Whether time can pass between operations, so that the storage's clock must follow Python's."""
-        return self.is_inferred or self.judge is not None or hasattr(self.model, WAIT)
+        return self.is_inferred or self.conventions.has_long_waits or hasattr(self.model, WAIT)
 
     @property
     def observer(self) -> Callable[[str], object] | None:

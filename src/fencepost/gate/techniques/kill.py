@@ -151,8 +151,7 @@ def _record_outcome(
     """Record the killed call. Its effect is uncertain, unless it had already returned or was at a hook."""
     failpoint = pause.failpoint
     operation = Operation(scenario.call, INDETERMINATE, trace=pause.trace)
-    # A judge knows no single state, but only those that the results so far leave open.
-    before = trial.states if trial.session.target.judge else {scenario.before}
+    before = {scenario.before} if trial.session.target.conventions.is_exact else trial.states
     after = {after for state in before for after, _ in steps(trial.model, state, scenario.call)}
     if failpoint is None:
         trial.check(FaultEvent(Killed(statement=None), operation))

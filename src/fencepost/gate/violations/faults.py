@@ -4,7 +4,7 @@ Statements are counted from 1. If a fault's reproducer opens the handle within t
 of ``open`` count, too.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from signal import Signals
 
 from fencepost.model.base import CLOSE, EXIT
@@ -75,6 +75,10 @@ class Turn:
     request: str = ""
     """What the actor is about to do at that point."""
     waits: bool = False
+    call: int = field(default=0, compare=False)
+    """How many of its calls the actor has begun by then."""
+    point_in_call: str = field(default="", compare=False)
+    """The same point, counted from the start of the last of those calls."""
 
     @property
     def point_name(self) -> str:

@@ -11,8 +11,8 @@ from fencepost.gate.results import StateRow
 from fencepost.gate.violations.problems import Problem
 from fencepost.gate.violations.timeline import TimelineStep, operations_in
 from fencepost.model.base import Raised
+from fencepost.model.conventions import Guarantee
 from fencepost.model.history import Operation
-from fencepost.model.queue_guarantees import Guarantee
 
 
 class Force(Enum):
@@ -79,6 +79,11 @@ class LockHolders:
 
 
 @dataclass(frozen=True)
+class OwnHandles:
+    """In the reproducer, each client is a process that keeps its handle, since its tickets work on no other."""
+
+
+@dataclass(frozen=True)
 class Listing:
     """The reproducer is given line by line."""
 
@@ -88,7 +93,7 @@ class Listing:
     expected: str = ""
 
 
-Layout = OpenOnly | AcrossVersions | FirstOpens | LockHolders | Listing
+Layout = OpenOnly | AcrossVersions | FirstOpens | LockHolders | OwnHandles | Listing
 """The form of a reproducer that does not simply run the steps in one process."""
 
 
@@ -114,7 +119,10 @@ class Violation(Exception):
     history: Sequence[Operation] | None = None
     """The operations with their times, for checking against variants of the model. None if no variant can help."""
     guarantee: Guarantee | None = None
-    """The guarantee that is broken, if the model is a ``QueueJudge`` and a result is wrong."""
+    """The guarantee that is broken, if the model has guarantees and a result is wrong."""
+    culprit: Operation | None = None
+    """The call that has done the harm, if experiments have shown that."""
+    notes: Sequence[str] = ()
     also_broken: Sequence[str] = ()
     """The names of the guarantees that other trials of the same check have broken."""
     observation: str = ""

@@ -30,6 +30,9 @@ from fencepost.schedules.threads import Job, ThreadHost
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.storage.interception.tracing import switch_to
 
+FIRST_THREADED_CLIENT = FIRST_CLIENT + 1
+"""The client of the first actor, if that is a thread. The scheduler has the thread of ``FIRST_CLIENT``."""
+
 
 @dataclass
 class ActorLog:
@@ -65,7 +68,7 @@ class Actors(Backend):
             jobs[clients.threads.submit(client, job)] = caller
 
         hosts = []
-        for client, caller in enumerate(self._callers, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
+        for client, caller in enumerate(self._callers, FIRST_THREADED_CLIENT):
             if caller in self._opened_before:
                 clients.open(client)
             hosts.append(ThreadHost(partial(caller.make_calls, client), partial(submit, client, caller)))

@@ -193,8 +193,8 @@ class Explorer:
             self._had_new_handles.add(sort)
             return Hosting.THREADS
         reuse = self._session.reuse
-        # The workers of a queue live long, so what only a first call does need not meet every rival.
-        if reuse.is_allowed and not self._session.target.judge and digest(race.scenario) not in self._surveyed:
+        first_calls_matter = not self._session.target.conventions.has_long_lived_clients
+        if reuse.is_allowed and first_calls_matter and digest(race.scenario) not in self._surveyed:
             self._surveyed.add(digest(race.scenario))
             reuse.survey(scenario, partial(failpoints_of, self._session, scenario))
         return Hosting.REUSED_HANDLES if reuse.is_allowed else Hosting.THREADS

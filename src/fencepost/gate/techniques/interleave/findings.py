@@ -29,9 +29,10 @@ def is_beyond_the_model(session: Session, race: Race) -> bool:
 
     A rival can turn a call into one that ``actions`` leaves out on purpose, such as a second insert of the same key.
     """
-    if not session.target.traits.may_have_mistakes:  # the models of the exercises define every call
+    target = session.target
+    if not (target.traits.may_have_mistakes and target.conventions.is_exact):  # such models define every call
         return False
-    orders = [calls for calls in race.sequential_orders() if not _are_offered(session.target.model, race, calls)]
+    orders = [calls for calls in race.sequential_orders() if not _are_offered(target.model, race, calls)]
     try:
         for calls in orders:
             with session.reuse.on_new_handles():

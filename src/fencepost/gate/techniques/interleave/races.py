@@ -36,6 +36,8 @@ class Race:
     """Whether the only rival is a wait that stands for a short pause of the call; see ``pauses``."""
     rival_opens: bool = False
     """Whether the only rival opens its handle within the race; see ``second_open``."""
+    keeps_handles: bool = False
+    """Whether each trial makes the calls of the prefix, so that the actors have the handles that made them."""
 
     @property
     def actors(self) -> tuple[Calls, ...]:

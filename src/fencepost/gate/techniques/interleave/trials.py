@@ -10,16 +10,16 @@ from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.stats import Stat
-from fencepost.gate.techniques.interleave.actors import ActorLog, Actors
+from fencepost.gate.techniques.interleave.actors import FIRST_THREADED_CLIENT, ActorLog, Actors
 from fencepost.gate.techniques.interleave.pauses import Pause, is_due_to_an_expiry, is_same_failure
 from fencepost.gate.techniques.interleave.races import Race
 from fencepost.gate.violations.faults import Scheduled
 from fencepost.gate.violations.problems import Deadlock, ProcessExited
 from fencepost.gate.violations.timeline import FaultEvent
-from fencepost.gate.violations.violation import Violation
+from fencepost.gate.violations.violation import OwnHandles, Violation
 from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.schedules.executions import Execution, HiddenWait
+from fencepost.schedules.executions import Execution, HiddenWait, Inconclusive
 from fencepost.schedules.strategies import Chooser, replay
 
 SCHEDULES = Stat("interleavings", plural="schedules")
@@ -77,7 +77,7 @@ class Trials:
         """Run and check one execution. With ``pause``, only that part of the race's wait passes within the call."""
         reuse = self.session.reuse
         with reuse.on_reused_handles() if self.hosting is Hosting.REUSED_HANDLES else reuse.on_new_handles():
-            trial = Trial(self.session, self.race.scenario)
+            trial = self._start()
             prefix = list(trial.steps)
             execution = self._execute_with(pause, choose) if pause else self._execute(self.race, choose)
             raise_actors_error(trial, execution)
@@ -85,8 +85,23 @@ class Trials:
             try:
                 _check(trial, execution, self.race)
             except Violation as violation:
+                if self.race.keeps_handles:
+                    violation.layout = OwnHandles()
                 raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
         return execution
+
+    def _start(self) -> Trial:
+        session = self.session
+        rivals = [calls[-1] for calls in self.race.rivals]
+        if not self.race.keeps_handles:
+            return Trial(session, self.race.scenario, rivals=rivals)
+        if self.hosting is Hosting.PROCESSES:
+            raise Inconclusive("the calls need processes, and also the handles of earlier calls")
+        session.backends()  # the first call closes all handles
+        session.clients.threads.enable()
+        trial = Trial(session)
+        trial.check_prefix(session.make_prefix(self.race.scenario, rivals, FIRST_THREADED_CLIENT))
+        return trial
 
     def _needs_a_long_pause(self, failure: ScheduleFailed) -> bool:
         if not self.race.is_pause:

@@ -14,7 +14,7 @@ from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.final_wait import ends_with_wait
 from fencepost.gate.engine.observer import probes_of
-from fencepost.gate.engine.probes import Probes
+from fencepost.gate.engine.probes import AdaptiveProbes, Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Snapshot
 from fencepost.gate.engine.trial import Trial
@@ -208,7 +208,8 @@ class DiskChecker:
                 return _Unreadable(CorruptDatabase(error))
             if session.target.observer:
                 return session.observer.observe_final(probes)
-            return session.observer.observe_now(probes)  # the handle is a new one already
+            # The handle is a new one already. Many disks are recovered to the same bytes, and an inquiry is long.
+            return session.observer.observe_now(probes, may_recall=isinstance(probes, AdaptiveProbes))
         except Violation as violation:
             return _Unreadable(violation.problem)
         except ConfigError:

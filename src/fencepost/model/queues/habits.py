@@ -2,34 +2,31 @@
 
 from dataclasses import dataclass
 
-from fencepost.model.base import RESTART, WAIT, Call, Ticket
-from fencepost.model.queue_guarantees import REQUIRED_ROLES, Role
+from fencepost.model.base import RESTART, WAIT
+from fencepost.model.queues.calls import DAY_S, Calls
 
 UNLIMITED = 12
 """A job that is handed out this often is taken to have no limit on its attempts."""
-DAY_S = 86_400
-
-SWEEP = Call(Role.SWEEP.value)
-POLL = Call(Role.CLAIM.value, ticket=Ticket(300))
-"""A claim that is expected to find nothing. In some queues, it does the work of a sweep."""
-
-Calls = tuple[Call, ...]
-
-
-def wait(seconds: float) -> Call:
-    return Call(WAIT, (seconds,))
+MIN_LEASE_S = 0.5
+"""A shorter lease counts as this long, so that the measurement does not excuse the bug."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Habits:
     """What ``fencepost.gate.queues.measurement`` has found out about a queue. The defaults stand in until then."""
 
-    roles: tuple[str, ...] = tuple(role.value for role in REQUIRED_ROLES)
+    roles: tuple[str, ...]
     empty_error: str = ""
     """The name of the exception with which a claim says that there is no job, if it does not return None."""
+    affirming: tuple[str, ...] = ()
+    """The roles that return a true value for a good ticket."""
+    refusing: tuple[str, ...] = ()
+    """The roles that can say no to a ticket, with a false value or with an exception."""
 
     lease_s: float | None = None
-    """None if no job comes back just because time passes."""
+    """How long the holder is accepted, and nobody else gets the job. None if time alone brings no job back."""
+    grace_s: float = 0
+    """How much longer it takes until the job is back."""
     extension_s: float | None = None
     """How long a lease lasts after an extend, if that is less than after a claim."""
     backoff_s: float = 0
@@ -44,24 +41,26 @@ class Habits:
     """How often a job is handed out if each of its workers dies."""
     failure_attempts: int = UNLIMITED
     """How often a job is handed out if each of its workers calls nack."""
-    crash_wait_s: float = 60
-    """The longest time that a job has taken to come back after a crash."""
+    crash_delays_s: tuple[float, ...] = ()
+    """About how long the job has taken to come back after each crash."""
 
     chores: Calls = ()
     """The calls that look for expired leases: a sweep, a restart, both, or neither."""
     after_put: Calls = ()
-    """The calls after which a new job can be claimed."""
+    """The *recipe* for a new job: the calls after which it can be claimed."""
     after_crash: Calls | None = None
-    """The calls after which a job whose worker has died can be claimed again. None if no calls have that effect."""
+    """The recipe for a job whose worker has died. None if no calls bring it back."""
     after_nack: Calls | None = None
-    """The same for a job that was given back."""
+    """The recipe for a job that was given back."""
 
     restart_ends_leases: bool = False
     """Whether a job can be claimed again as soon as its worker's process has ended and another has started."""
     has_one_process: bool = False
     """Whether ``open`` takes jobs away from workers that are still running."""
-    tickets_travel: bool = True
-    """Whether a copy of a ticket works on a new handle."""
+    tickets_travel: bool = False
+    """Whether a ticket is plain data, of which a copy works on a new handle."""
+    handles_forget: bool = False
+    """Whether a handle remembers no jobs, so that it can serve one trial after another."""
 
     @property
     def has_takeovers(self) -> bool:
@@ -70,7 +69,7 @@ class Habits:
 
     @property
     def waits_s(self) -> list[float]:
-        """The waits after which, with the chores in between, even a job that a fault has hit must be back.
+        """The waits after which, with the chores in between, even a job that a fault has hit should be back.
 
         The last one is very long, because a queue may take its time with a job that it finds half claimed.
         """
@@ -78,6 +77,11 @@ class Habits:
         rounds = max(1, *(sum(call.function == WAIT for call in recipe) for recipe in recipes))
         last_s = DAY_S if self.life_s is None else min(DAY_S, round(self.life_s / 4))
         return [*[self.long_s] * rounds, max(last_s, self.long_s)]
+
+    @property
+    def sweeps(self) -> Calls:
+        """The chores that leave the workers alive."""
+        return tuple(call for call in self.chores if call != RESTART)
 
     @property
     def sweeps_in_open(self) -> bool:

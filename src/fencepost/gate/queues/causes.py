@@ -1,0 +1,237 @@
+"""Finds the call that has done the harm in a shrunk sequence, and words the finding for it.
+
+Each call of such a sequence is needed. So a late ticket is the cause, if there is one, and otherwise the last call that
+can have changed the harmed job. Experiments decide where that would mislead: a sweep only acts on what an earlier call
+has written, and a job may be lost long before a claim misses it.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import count
+
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.queues.discrepancies import discrepancies
+from fencepost.gate.queues.judges import judge_of, judged_by
+from fencepost.gate.queues.sequences import breach_by, calls_of, make
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.base import Call, Ticket
+from fencepost.model.conventions import Guarantee
+from fencepost.model.history import Operation
+from fencepost.model.linearizability import final_states
+from fencepost.model.queries import first_by_repr
+from fencepost.model.queues.calls import JOB_NAMES, Calls, claim, presented_ticket
+from fencepost.model.queues.drain import has_claimed
+from fencepost.model.queues.guarantees import (
+    AS_STATED,
+    EXTEND_HOLDS,
+    GUARANTEES,
+    HOLDER_ACCEPTED,
+    LEASE_ENDS,
+    NO_EXCEPTIONS,
+    NO_JOB_LOST,
+    ONE_HOLDER,
+    ONLY_WHAT_WAS_PUT,
+    STALE_NACK,
+)
+from fencepost.model.queues.habits import MIN_LEASE_S
+from fencepost.model.queues.jobs import Jobs, is_timely, job_of
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.roles import CLAIM, EXTEND, PUT, ROLES, SWEEP, Role
+
+FIRST_SPARE_WORKER = 500  # no sequence has so many
+ENDS_AT_ONCE = "each lease ends at once; check the units and the time zones of the times that are compared"
+
+
+@dataclass(frozen=True, eq=False)
+class Step:
+    """A call of a role, and the jobs before it."""
+
+    operation: Operation
+    jobs: Jobs
+
+    @property
+    def role(self) -> Role:
+        return ROLES[self.operation.call.function]
+
+    @property
+    def job(self) -> str | None:
+        """The name of the job that the call is about."""
+        call = self.operation.call
+        if job := job_of(self.jobs, presented_ticket(call)):
+            return job.name
+        name = call.arguments[0] if call.arguments else self.operation.result
+        return name if isinstance(name, str) else None
+
+    @property
+    def is_late(self) -> bool:
+        ticket = presented_ticket(self.operation.call)
+        return ticket is not None and not is_timely(self.jobs, ticket)
+
+
+def steps_of(judge: QueueJudge, operations: Sequence[Operation]) -> list[Step]:
+    """Return the calls of roles in a sequence of which only the last result may be wrong."""
+    steps = []
+    states = {judge.empty}
+    for operation in operations:
+        if operation.call.function in ROLES:
+            steps.append(Step(operation, first_by_repr(states).jobs))
+        states = final_states(judge, [operation], states)
+    return steps
+
+
+def with_cause(session: Session, violation: Violation) -> Violation:
+    if violation.guarantee is None:
+        return violation
+    inquest = _Inquest(session, violation, violation.guarantee)
+    culprit, guarantee = inquest.cause()
+    terms = judge_of(session.target).terms
+    notes = [each.text for each in discrepancies(terms) if each.guarantee == AS_STATED]
+    if terms.habits.lease_s == MIN_LEASE_S:
+        notes.append(ENDS_AT_ONCE)
+    return replace(violation, guarantee=guarantee, culprit=culprit.operation, notes=[*notes, *inquest.notes()])
+
+
+class _Inquest:
+    def __init__(self, session: Session, violation: Violation, guarantee: Guarantee) -> None:
+        self._session = session
+        self._judge = judge_of(session.target)
+        self._guarantee = guarantee
+        self._operations = violation.operations
+        *self._earlier, self._wrong = steps_of(self._judge, violation.operations)
+        self._harmed = self._harmed_job()
+
+    def _harmed_job(self) -> str | None:
+        wrong = self._wrong
+        held = [job.name for job in wrong.jobs if job.is_held]
+        if wrong.is_late and held:  # its ticket may have fitted another job
+            return wrong.job if wrong.job in held else held[0]
+        return wrong.job or next((job.name for job in wrong.jobs if self._judge.terms.is_owed(job)), None)
+
+    def cause(self) -> tuple[Step, Guarantee]:
+        """Return the culprit, and the guarantee in the words that fit it."""
+        guarantee = self._guarantee
+        if guarantee in (NO_EXCEPTIONS, ONLY_WHAT_WAS_PUT) or not self._earlier:
+            return self._wrong, guarantee
+        if guarantee == NO_JOB_LOST and self._is_blocked():
+            breach = f"{self._harmed!r} is never handed out, because an earlier job is in its way"
+            remedy = "let claim() skip a job that it cannot hand out, or take such a job out of the queue"
+            return self._wrong, replace(guarantee, breach=breach, remedy=remedy)
+        culprit = self._culprit()
+        if culprit.job not in (None, self._harmed) and culprit.role is not PUT and guarantee != LEASE_ENDS:
+            return culprit, self._for_another_job(culprit)
+        if guarantee == STALE_NACK and not any(job.is_held for job in culprit.jobs):
+            breach = "a worker gives back a job that it no longer holds, and two workers then get it at once"
+            return culprit, replace(guarantee, breach=breach)
+        return culprit, replace(guarantee, remedy=culprit.role.remedies.get(guarantee, guarantee.remedy))
+
+    def notes(self) -> list[str]:
+        if self._guarantee != NO_JOB_LOST:
+            return []
+        return [
+            f"{self._harmed!r} is the job that is missing; sweeps and claims for another day and a half miss it, too"
+        ]
+
+    def _culprit(self) -> Step:
+        guarantee = self._guarantee
+        late = [step for step in (*self._earlier, self._wrong) if step.is_late]
+        if guarantee == NO_JOB_LOST:
+            return self._culprit_of_loss()
+        if guarantee in (EXTEND_HOLDS, LEASE_ENDS):
+            return self._culprit_of_extension()
+        if late:
+            return next((step for step in reversed(late) if guarantee in step.role.guarantees), late[-1])
+
+        # A claim of another job often only clears the way for that of the harmed one.
+        since_claim = self._earlier[self._earlier.index(self._claim_of_harmed or self._earlier[0]) :]
+        last = next((step for step in reversed(since_claim) if step.role not in (CLAIM, PUT)), since_claim[-1])
+        if guarantee == HOLDER_ACCEPTED and last is self._claim_of_harmed:
+            return self._wrong
+        if guarantee in (ONE_HOLDER, HOLDER_ACCEPTED) and last.role is SWEEP:
+            return self._claim_with_a_wrong_lease() or last
+        return last
+
+    def _culprit_of_extension(self) -> Step:
+        """A sweep is at fault if it does not respect even a plain lease, or the plainest extension."""
+        sweep = self._last(SWEEP)
+        takes_leases = any(breach.guarantee in (ONE_HOLDER, HOLDER_ACCEPTED) for breach in self._judge.known)
+        if sweep and self._guarantee == EXTEND_HOLDS and (takes_leases or not self._passes(self._extension())):
+            return sweep
+        return self._last(EXTEND) or self._wrong
+
+    def _culprit_of_loss(self) -> Step:
+        """Return the first call after which the job is out of reach."""
+        put = next(step for step in self._earlier if step.role is PUT and step.job == self._harmed)
+        suspects = self._earlier[self._earlier.index(put) :]
+        culprit = next((step for step in suspects if not self._is_within_reach(self._calls_up_to(step))), self._wrong)
+        if culprit.role not in (CLAIM, PUT) or culprit.job != self._harmed:
+            return culprit
+        # That call has done what it should, so the harm comes from the calls that look for the job.
+        rivals = [step for step in self._earlier if has_claimed(step.operation) and step.job != self._harmed]
+        return rivals[-1] if rivals and culprit is put else self._last(SWEEP) or culprit
+
+    def _for_another_job(self, culprit: Step) -> Guarantee:
+        breach = f"{culprit.role}() for {culprit.job!r} also changes {self._harmed!r}, so {self._guarantee.breach}"
+        remedy = "let each statement match only the job of its ticket"
+        if culprit.role is CLAIM:
+            harm = self._guarantee.breach
+            if self._guarantee == NO_JOB_LOST and self._claim_of_harmed is None:
+                harm = f"{self._harmed!r} uses up its attempts, and is lost without ever having been handed out"
+            breach = f"claim() returns {culprit.job!r}, but also takes {self._harmed!r}, so {harm}"
+            remedy = "take only the job that is returned; if jobs are prefetched, count no attempt until one is started"
+        elif any(job.name == culprit.job and job.is_done for job in culprit.jobs):
+            breach = f"an old ticket of {culprit.job!r} fits {self._harmed!r}, so {self._guarantee.breach}"
+            remedy = "never give a new job the id of an old one; in SQLite, declare the key with AUTOINCREMENT"
+        return replace(self._guarantee, breach=breach, remedy=remedy)
+
+    def _last(self, role: Role) -> Step | None:
+        return next((step for step in reversed(self._earlier) if step.role is role), None)
+
+    @cached_property
+    def _claim_of_harmed(self) -> Step | None:
+        claims = [step for step in self._earlier if step.role is CLAIM and step.job == self._harmed]
+        return claims[-1] if claims else None
+
+    def _calls_up_to(self, step: Step) -> Calls:
+        end = next(index for index, operation in enumerate(self._operations) if operation is step.operation)
+        return calls_of(self._operations[: end + 1])
+
+    # Experiments
+
+    def _passes(self, calls: Calls) -> bool:
+        with judged_by(self._session.target, QueueJudge(self._judge.terms)):  # no known breach excuses them
+            return breach_by(self._session, calls) is None
+
+    def _is_within_reach(self, calls: Calls) -> bool:
+        """Return whether new workers get the harmed job after these calls, if none of them finishes a job."""
+        workers = map(Ticket, count(FIRST_SPARE_WORKER))
+        probes: list[Call] = []
+        for call in self._judge.terms.patience:
+            probes += [claim(next(workers)) for _ in JOB_NAMES] if call.ticket else [call]
+        with judged_by(self._session.target, self._judge.waiving(GUARANTEES)):
+            trial = Trial(self._session)
+            made = len(make(trial, calls).operations)
+            return any(operation.result == self._harmed for operation in make(trial, probes).operations[made:])
+
+    def _is_blocked(self) -> bool:
+        """Return whether the job is also lost if it is put last, when no call can have changed it."""
+        calls = calls_of(self._operations)
+        put = PUT(self._harmed)
+        others = tuple(call for call in calls if call != put)
+        return self._is_within_reach((put,)) and not self._is_within_reach((*others, put))
+
+    def _extension(self) -> Calls:
+        terms = self._judge.terms
+        ticket = Ticket(1)
+        start = (PUT(JOB_NAMES[0]), *terms.habits.after_put, claim(ticket))
+        return (*start, terms.short_wait(terms.lease_s), EXTEND(ticket))
+
+    def _claim_with_a_wrong_lease(self) -> Step | None:
+        """Return the claim of the harmed job if the sweep respects the lease once an extend has written it anew."""
+        step = self._claim_of_harmed
+        if step is None or EXTEND.name not in self._judge.terms.habits.roles:
+            return None
+        before = self._calls_up_to(step)
+        after = calls_of(self._operations)[len(before) :]
+        return step if self._passes((*before, EXTEND(step.operation.call.ticket), *after)) else None

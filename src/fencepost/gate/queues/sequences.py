@@ -1,0 +1,67 @@
+"""Makes a sequence of calls on an empty queue, each on the handle of its worker, and judges it."""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import NamedTuple, TypeVar
+
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.queues.judges import judge_of
+from fencepost.gate.violations.timeline import ProbesBegin, operations_in
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.base import Call
+from fencepost.model.history import Operation
+from fencepost.model.queues.calls import Calls
+from fencepost.model.queues.judge import State
+
+ResultT = TypeVar("ResultT")
+
+
+class Reached(NamedTuple):
+    """Some calls with their results, and the states in which they may leave the queue."""
+
+    operations: tuple[Operation, ...]
+    states: Collection[State]
+
+    @property
+    def calls(self) -> Calls:
+        return calls_of(self.operations)
+
+
+def calls_of(operations: Iterable[Operation]) -> Calls:
+    return tuple(operation.call for operation in operations)
+
+
+def make(trial: Trial, calls: Iterable[Call]) -> Reached:
+    """Make the calls that their workers can make. For example, a worker whose claim has found nothing cannot ack."""
+    judge = judge_of(trial.session.target)
+    for call in calls:
+        if trial.can_call(call) and all(judge.allows(state, call) for state in trial.states):
+            trial.call_and_check(call, judge.client_for(call))
+    operations = [
+        Operation(each.call, each.result, each.client, seconds=each.seconds) for each in operations_in(trial.steps)
+    ]
+    return Reached(tuple(operations), trial.states)
+
+
+def breach_by(session: Session, calls: Iterable[Call], *, drains: bool = True) -> Violation | None:
+    """Return the violation of these calls on an empty queue, if they have one."""
+    trial = Trial(session)
+    try:
+        make(trial, calls)
+        if drains:
+            trial.check_final_state()
+    except Violation as violation:
+        return violation
+    return None
+
+
+def before_the_drain(violation: Violation) -> Sequence[Operation]:
+    steps = violation.steps
+    end = next((index for index, step in enumerate(steps) if isinstance(step, ProbesBegin)), len(steps))
+    return operations_in(steps[:end])
+
+
+def quickly(session: Session, function: Callable[[], ResultT]) -> ResultT:
+    """Run some trials on the handles that are open, if that is allowed. A violation does not count until it repeats."""
+    with session.reuse.on_reused_handles() if session.reuse.is_allowed else session.reuse.on_new_handles():
+        return function()

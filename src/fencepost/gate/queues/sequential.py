@@ -1,0 +1,100 @@
+"""The technique ``guarantees``, which reports what the search has found while the file was loading."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, discrepancies
+from fencepost.gate.queues.search import Findings, Witness, search
+from fencepost.gate.queues.shrinking import REPETITIONS, for_report, repeated
+from fencepost.gate.queues.survey import Survey
+from fencepost.gate.queues.table import why_impossible, why_not_tried
+from fencepost.gate.results import Priority
+from fencepost.gate.stats import Stat
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.conventions import Guarantee
+from fencepost.model.queues.calls import Calls
+from fencepost.model.queues.guarantees import BY_NAME, GUARANTEES, NO_EXCEPTIONS, NO_JOB_LOST
+from fencepost.model.queues.judge import QueueJudge
+
+SEQUENCES = Stat("stories", plural="call sequences", singular="call sequence")
+STATES = Stat("states", is_trial=False)
+MOVES_LEFT = Stat("moves left", plural="moves left to a higher effort", is_trial=False)
+KEPT = Stat("guarantees kept", singular="guarantee kept")
+
+
+class Sequential(Technique):
+    """A part is a guarantee, a further cause of its breach as in "one-holder 2", or a discrepancy."""
+
+    name = "guarantees"
+    summary = "Searches the states of two jobs with sequential calls, and judges what the callers are told."
+    profile = Profile(
+        injects_faults=False,
+        checks_the_model=True,
+        runs_first=True,
+        needs_exploration=False,
+        priorities=dict.fromkeys(BY_NAME, Priority.LIKELY),
+    )
+
+    def __init__(self, survey: Survey) -> None:
+        self._survey = survey
+        self._terms = survey.terms
+        self._witnesses: dict[str, Witness] = {}
+        for guarantee in GUARANTEES if survey.findings else ():
+            assert survey.findings
+            of_guarantee = [each for each in survey.findings.witnesses if each.guarantee == guarantee]
+            for number, witness in enumerate(of_guarantee, 1):
+                self._witnesses[guarantee.name if number == 1 else f"{guarantee.name} {number}"] = witness
+        self._shown = {each.demonstration.part: each for each in discrepancies(self._terms) if each.demonstration}
+
+    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
+        terms = self._terms
+        checked = [each for each in GUARANTEES if each not in terms.options.waived and not why_impossible(each, terms)]
+        return list(dict.fromkeys([*(each.name for each in checked), *self._witnesses, *self._shown]))
+
+    def run(self, context: CheckContext) -> None:
+        findings = self._survey.findings
+        if findings is None:
+            self._repeat_unfinished(context)
+            return
+        if context.part == GUARANTEES[0].name:  # the report adds up all parts
+            context.stats.update({SEQUENCES: findings.sequences, STATES: len(findings.paths)})
+            context.stats[MOVES_LEFT] = findings.moves_left
+        if witness := self._witnesses.get(context.part):
+            raise self._breach(context, QueueJudge(self._terms, witness.known), witness.calls)
+        if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
+            raise self._warning(context, discrepancy, discrepancy.demonstration)
+        self._require_evidence(BY_NAME[context.part], findings)
+        context.stats[KEPT] += 1
+
+    def _breach(self, context: CheckContext, judge: QueueJudge, calls: Calls) -> Violation:
+        context.target.model = judge  # the diagnosis needs it, too
+        with context.session as session:
+            if violation := repeated(session, calls, REPETITIONS):
+                return for_report(session, violation)
+        raise Unsupported("some calls have broken this guarantee, but not when they were repeated")
+
+    def _warning(self, context: CheckContext, discrepancy: Discrepancy, demonstration: Demonstration) -> Violation:
+        judge = QueueJudge(replace(self._terms, habits=demonstration.habits))
+        violation = self._breach(context, judge, demonstration.calls)
+        guarantee = replace(discrepancy.guarantee, breach=discrepancy.text, remedy=demonstration.remedy)
+        guarantee = replace(guarantee, waiver="", is_advice=True)
+        named = [each for each in violation.operations if each.call.function == str(demonstration.culprit)]
+        return replace(violation, guarantee=guarantee, culprit=named[-1] if named else violation.culprit, notes=())
+
+    def _require_evidence(self, guarantee: Guarantee, findings: Findings) -> None:
+        """Skip a guarantee that no sequence could break. That limits the verdict if the user must be relying on it."""
+        if not findings.tested[guarantee.name]:
+            is_relied_on = guarantee == NO_JOB_LOST or guarantee in self._terms.options.required
+            raise (Unsupported if is_relied_on else NotApplicable)(why_not_tried(guarantee, self._survey))
+
+    def _repeat_unfinished(self, context: CheckContext) -> None:
+        """A call has hung, or has ended the process. Let that happen again, in a check that can report it."""
+        if context.part != NO_EXCEPTIONS.name:
+            raise Unsupported(f"a call did not return, as {self.name}[{NO_EXCEPTIONS.name}] shows")
+        with context.session as session:
+            search(session, context.effort)
+        raise ConfigError("a call did not return while the file was loading, but that did not happen again")

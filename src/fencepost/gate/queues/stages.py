@@ -1,0 +1,120 @@
+"""The stages of a job: as much of the judge's state as makes a difference to the code of a queue.
+
+Two sequences that leave their jobs in the same stages count as the same state of the search. That is a guess, so it
+only chooses the sequences. A single job is told apart more finely than a pair, whose stages multiply.
+"""
+
+from collections.abc import Collection, Hashable
+from enum import Enum, auto
+from typing import NamedTuple
+
+from fencepost.model.queues.habits import UNLIMITED
+from fencepost.model.queues.jobs import Job, Jobs
+from fencepost.model.queues.judge import State
+from fencepost.model.queues.terms import SHORT_SHARE, Terms
+
+
+class Phase(Enum):
+    READY = auto()
+    PENDING = auto()
+    """New or given back, but not yet to be had."""
+    HELD = auto()
+    EXPIRED = auto()
+    """Its lease has ended, but it is not back yet."""
+    DEAD = auto()
+    """It has used up its attempts."""
+    DONE = auto()
+
+
+class Attempt(Enum):
+    """The latest attempt at a job."""
+
+    NONE = auto()
+    FIRST = auto()
+    LATER = auto()
+    LAST = auto()
+
+
+class Stage(NamedTuple):
+    phase: Phase
+    is_last: bool
+    has_stale_ticket: bool
+
+
+class Detail(NamedTuple):
+    """What else matters about a single job."""
+
+    attempt: Attempt
+    has_failed: bool
+    steps_to_go: int
+    is_fresh: bool
+    is_extended: bool
+    has_waited: bool
+    has_met_late_ticket: bool
+
+
+def jobs_in(states: Collection[State]) -> Jobs:
+    """Of the states that the results leave open, choose the one in which the most is left to do."""
+    return min((state.jobs for state in states), key=lambda jobs: (sum(job.is_done for job in jobs), repr(jobs)))
+
+
+def key_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
+    stages = tuple(stage_of(terms, job) for job in jobs)
+    if len(jobs) == 1 and stages[0].phase not in (Phase.DONE, Phase.DEAD):
+        return (*stages, detail_of(terms, jobs[0]))
+    return (*stages, any(stage.has_stale_ticket for stage in stages) and any(job.may_have_old_id for job in jobs))
+
+
+def outline_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
+    """Return a coarser key: the stage of a single job, or the phases of two."""
+    return (stage_of(terms, jobs[0]),) if len(jobs) == 1 else tuple(phase_of(terms, job) for job in jobs)
+
+
+def stage_of(terms: Terms, job: Job) -> Stage:
+    phase = phase_of(terms, job)
+    is_last = attempt_of(terms, job) is Attempt.LAST and phase in (Phase.HELD, Phase.EXPIRED)
+    return Stage(phase, is_last, bool(job.stale_tickets) and phase in (Phase.HELD, Phase.DONE))
+
+
+def detail_of(terms: Terms, job: Job) -> Detail:
+    return Detail(
+        attempt=attempt_of(terms, job),
+        has_failed=job.failures > 0,
+        steps_to_go=len(job.way_back or ()),
+        is_fresh=is_fresh(terms, job),
+        is_extended=job.extension_s > 0,
+        has_waited=job.claims == 0 and job.todo != terms.patience,
+        has_met_late_ticket=bool(job.fences),
+    )
+
+
+def phase_of(terms: Terms, job: Job) -> Phase:
+    if job.is_done:
+        return Phase.DONE
+    if job.is_held:
+        return Phase.HELD
+    if job.holder and job.way_back != ():
+        return Phase.EXPIRED
+    if attempt_of(terms, job) is Attempt.LAST:
+        return Phase.DEAD
+    return Phase.READY if job.way_back == () else Phase.PENDING
+
+
+def attempt_of(terms: Terms, job: Job) -> Attempt:
+    limit = terms.attempts_of(job)
+    if job.used >= limit and is_limit(terms, limit):
+        return Attempt.LAST
+    return (Attempt.NONE, Attempt.FIRST, Attempt.LATER)[min(job.claims, 2)]
+
+
+def is_limit(terms: Terms, attempts: float) -> bool:
+    return attempts < UNLIMITED or attempts == terms.options.attempts
+
+
+def length_of_lease(terms: Terms, job: Job) -> float:
+    return terms.extension_s if job.extension_s else terms.lease_s
+
+
+def is_fresh(terms: Terms, job: Job) -> bool:
+    """Return whether the lease of a job outlasts a short wait."""
+    return job.is_held and max(job.lease_s, job.extension_s) >= SHORT_SHARE * length_of_lease(terms, job)

@@ -1,0 +1,117 @@
+"""What the callers of a queue know about its jobs, and what one call can do to that."""
+
+import math
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from fencepost.model.base import Ticket
+from fencepost.model.conventions import Guarantee
+from fencepost.model.queues.calls import Calls
+from fencepost.model.queues.guarantees import FENCED
+
+
+class Job(NamedTuple):
+    """One job. The fields understate what is owed: a lease lasts *at least* so long, *at most* so much is used."""
+
+    name: str
+    todo: Calls
+    """The calls that are still to be made before the job must have been handed out."""
+    way_back: Calls | None
+    """The rest of the recipe after which the job is likely to be handed out. Only the search needs it."""
+    life_s: float
+    """How long the job surely does not expire."""
+    may_have_old_id: bool = False
+    """Whether another job was done before this one was put. Only the search needs it."""
+    is_done: bool = False
+
+    holder: Ticket | None = None
+    """The ticket of the latest claim, until its worker gives the job back."""
+    lease_s: float = 0
+    """How long the lease of that claim surely lasts."""
+    extension_s: float = 0
+    """How long it surely lasts because of an extend."""
+    until_due: Calls | None = None
+    """The calls after which the lease must have ended, if a stated number or ``kept_by`` is in question."""
+    kept_by: Guarantee | None = None
+    """What is broken if the job is not back by then, after another ticket than the holder's has been extended."""
+
+    tickets: tuple[Ticket, ...] = ()
+    """The tickets whose workers are still at work."""
+    spent: tuple[Ticket, ...] = ()
+    """The tickets whose workers have finished the job, or given it back."""
+    late: tuple[Guarantee, ...] = ()
+    """The guarantee of each role that has been called with a late ticket while this job existed."""
+    hidden_s: float = math.inf
+    """How long a backoff would still hide that an expired ticket has released the job."""
+
+    claims: int = 0
+    failures: int = 0
+    """How often a holder has given the job back in time."""
+    used: int = 0
+    """How many attempts the queue may have counted."""
+
+    @property
+    def is_held(self) -> bool:
+        return self.lease_s > 0 or self.extension_s > 0
+
+    @property
+    def stale_tickets(self) -> tuple[Ticket, ...]:
+        return without(self.holder, self.tickets)
+
+    @property
+    def fences(self) -> tuple[Guarantee, ...]:
+        """The guarantees whose waiver excuses whatever happens to the holders of this job."""
+        return tuple(guarantee for guarantee in self.late if guarantee in FENCED)
+
+    def released(self) -> "Job":
+        return self._replace(lease_s=0, extension_s=0)
+
+    def aged(self, seconds: float) -> "Job":
+        if seconds >= self.life_s:
+            return self.released()._replace(life_s=0)
+        return self._replace(
+            lease_s=max(self.lease_s - seconds, 0),
+            extension_s=max(self.extension_s - seconds, 0),
+            life_s=self.life_s - seconds,
+            hidden_s=max(self.hidden_s - seconds, 0),
+        )
+
+
+Jobs = tuple[Job, ...]
+
+
+class Outcome(NamedTuple):
+    """What a call can do in some queue, correct or not."""
+
+    jobs: Jobs
+    result: object
+    breaks: tuple[Guarantee, ...] = ()
+    """The outcome is allowed if one of these is waived. The first is broken in any case; the others may be why."""
+    shows: tuple[Guarantee, ...] = ()
+    """The guarantees that this outcome is evidence for, although no other result would have broken them at once."""
+
+
+def each(jobs: Jobs, results: Iterable[object], *breaks: Guarantee) -> list[Outcome]:
+    return [Outcome(jobs, result, breaks) for result in results]
+
+
+def with_job(jobs: Jobs, changed: Job) -> Jobs:
+    return tuple(changed if job.name == changed.name else job for job in jobs)
+
+
+def job_of(jobs: Jobs, ticket: Ticket | None) -> Job | None:
+    return next((job for job in jobs if ticket in job.tickets or ticket in job.spent), None)
+
+
+def is_timely(jobs: Jobs, ticket: Ticket) -> bool:
+    """Return whether a ticket is that of a live lease."""
+    return any(job.is_held and job.holder == ticket and ticket in job.tickets for job in jobs)
+
+
+def without(ticket: Ticket | None, tickets: Iterable[Ticket]) -> tuple[Ticket, ...]:
+    return tuple(other for other in tickets if other != ticket)
+
+
+def including(ticket: Ticket, tickets: Iterable[Ticket]) -> tuple[Ticket, ...]:
+    """Sorted, so that the order of concurrent claims does not make otherwise equal states differ."""
+    return tuple(sorted({ticket, *tickets}))

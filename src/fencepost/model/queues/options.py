@@ -1,0 +1,82 @@
+"""The options with which a check file asks for the guarantees of a queue."""
+
+import math
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import listed
+from fencepost.model.conventions import Guarantee
+from fencepost.model.queues.guarantees import BY_NAME, FENCE, FENCED, GUARANTEES, STALE_ACK
+
+MAX_STATED_ATTEMPTS = 100  # each attempt is really made
+
+
+@dataclass(frozen=True, kw_only=True)
+class QueueGuarantees:
+    """Checks a lease queue for what it owes to its callers. Use it as ``MODEL = QueueGuarantees()``.
+
+    The check file says which call plays which role, in functions that may be ``async``:
+
+    - ``open(path)`` returns a handle ``queue``. Each handle stands for one worker process.
+    - ``put(queue, job)`` adds a job, which is a short string.
+    - ``claim(queue)`` returns None, or a pair of that string and a *ticket*, which may be any object. It may wait for
+      a job, but not forever.
+    - ``ack(queue, ticket)`` marks the job as done.
+    - ``nack(queue, ticket)``, which is optional, gives the job back for another attempt.
+    - ``extend(queue, ticket)``, which is optional, renews the lease.
+    - ``sweep(queue)``, which is optional, does all periodic work, such as putting back expired jobs.
+
+    A function that takes a ticket returns a true value if the queue has accepted it, and None if the queue does not
+    say. Any other value, and any exception, is a refusal.
+    """
+
+    lease_s: float | None = None
+    """How many seconds a lease lasts. By default, it is measured; if it is stated, it is checked."""
+    attempts: int | None = None
+    """How often a job is handed out at most. By default, it is measured; if it is stated, it is checked."""
+    expires_s: float | None = None
+    """How many seconds after its put a job may vanish. Unless this is stated, a job that does is a warning."""
+    waive: str | Collection[str] = ()
+    """The guarantees that the queue does not make. ``"fence"`` stands for ``stale-nack`` and ``stale-extend``."""
+    require: str | Collection[str] = ()
+    """``"stale-ack"`` turns on the one guarantee that is off by default."""
+
+    def __post_init__(self) -> None:
+        for option, seconds in (("lease_s", self.lease_s), ("expires_s", self.expires_s)):
+            if seconds is not None and not (type(seconds) in (int, float) and 0 < seconds < math.inf):
+                raise ConfigError(f"{option} must be a positive number of seconds, not {seconds!r}")
+        if self.attempts is not None and not (type(self.attempts) is int and 1 <= self.attempts <= MAX_STATED_ATTEMPTS):
+            raise ConfigError(f"attempts must be a number from 1 to {MAX_STATED_ATTEMPTS}, not {self.attempts!r}")
+        waivable = [guarantee.name for guarantee in GUARANTEES if guarantee.waiver]
+        waived = _named("waive", self.waive, [FENCE, *waivable])
+        if both := waived & self.required:
+            raise ConfigError(f"{min(guarantee.name for guarantee in both)} cannot be both waived and required")
+
+    @property
+    def required(self) -> frozenset[Guarantee]:
+        return _named("require", self.require, [FENCE, *BY_NAME])
+
+    @property
+    def waived(self) -> frozenset[Guarantee]:
+        """The guarantees that are not checked."""
+        return (_named("waive", self.waive, [FENCE, *BY_NAME]) | {STALE_ACK}) - self.required
+
+
+def names_in(value: str | Collection[str]) -> list[str]:
+    """Return the value of ``waive`` or ``require`` as a list."""
+    return list(value) if isinstance(value, list | tuple | set | frozenset) else [value]  # type: ignore[list-item]
+
+
+def guarantees_named(name: str) -> tuple[Guarantee, ...]:
+    return FENCED if name == FENCE else (BY_NAME[name],)
+
+
+def _named(option: str, value: str | Collection[str], choices: list[str]) -> frozenset[Guarantee]:
+    """Return the guarantees that the value of an option names."""
+    guarantees: set[Guarantee] = set()
+    for name in names_in(value):
+        if name not in choices:
+            raise ConfigError(f"cannot {option} {name!r}; the choices are {listed(list(map(repr, choices)))}")
+        guarantees.update(guarantees_named(name))
+    return frozenset(guarantees)

@@ -1,0 +1,217 @@
+"""The roles: what each function of a check file does for a queue. To add one, declare it here and list it in ``ROLES``.
+
+Everything else follows from a declaration: how the function is validated and called, what the judge allows, the moves
+of the search, the races and kills, the rows of the table, and the line in a draft.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, fields
+from enum import Enum
+
+from fencepost.model.base import Call, Ticket
+from fencepost.model.conventions import Answer, Guarantee
+from fencepost.model.queues import outcomes
+from fencepost.model.queues.calls import JOB_NAMES, Calls
+from fencepost.model.queues.guarantees import (
+    ACK_IS_FINAL,
+    AS_STATED,
+    CRASH_USES_ATTEMPT,
+    EXTEND_HOLDS,
+    HOLDER_ACCEPTED,
+    LEASE_ENDS,
+    NO_EXCEPTIONS,
+    NO_JOB_LOST,
+    ONE_HOLDER,
+    ONLY_WHAT_WAS_PUT,
+    STALE_ACK,
+    STALE_EXTEND,
+    STALE_NACK,
+)
+from fencepost.model.queues.jobs import Jobs, Outcome
+from fencepost.model.queues.outcomes import Effect, UseOfTicket
+from fencepost.model.queues.terms import Terms
+
+
+class Takes(Enum):
+    """The parameters of a function."""
+
+    NOTHING = ("queue",)
+    JOB = ("queue", "job")
+    TICKET = ("queue", "ticket")
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Role:
+    """One function of a check file. No field has a default or may be empty, so that nothing can be forgotten."""
+
+    name: str
+    is_required: bool
+    takes: Takes
+    answer: Answer
+    outcomes: Callable[[Terms, Jobs, Call], Iterable[Outcome]]
+    work: Callable[["Role", Jobs, Ticket], Calls]
+    """Returns the calls that have work to do on some jobs. The ticket is that of a free worker."""
+    guarantees: tuple[Guarantee, ...]
+    """The guarantees that cannot be tried without this role."""
+    remedies: Mapping[Guarantee, str]
+    """The help for each guarantee that this role is likely to break, if it is better than that of the guarantee."""
+    contract: str
+    """What the function must do, as a draft says it."""
+    example: str
+    """A typical body."""
+    verbs: tuple[str, ...]
+    """The words in the names of the methods that a draft tries, the likeliest first."""
+
+    def __post_init__(self) -> None:
+        for field in fields(self):
+            if not getattr(self, field.name) and field.name != "is_required":
+                raise TypeError(f"the role {self.name!r} lacks its {field.name}")
+
+    def __str__(self) -> str:
+        return self.name
+
+    def __call__(self, *arguments: object) -> Call:
+        return Call(self.name, arguments)
+
+    @property
+    def effect(self) -> Effect | None:
+        """What the role does to the job of a ticket, if it takes one."""
+        return self.outcomes.effect if isinstance(self.outcomes, UseOfTicket) else None
+
+    @property
+    def usage(self) -> str:
+        return f"write it like `def {self.name}({', '.join(self.takes.value)}): {self.example}`"
+
+
+def _with_a_new_job(role: Role, jobs: Jobs, _free: Ticket) -> Calls:
+    return tuple(role(name) for name in JOB_NAMES[len(jobs) :][:1])
+
+
+def _if_a_job_waits(role: Role, jobs: Jobs, free: Ticket) -> Calls:
+    return (Call(role.name, ticket=free),) if any(job.way_back == () for job in jobs) else ()
+
+
+def _if_a_job_is_stuck(role: Role, jobs: Jobs, _free: Ticket) -> Calls:
+    """A queue may sweep although its claims need no sweep, or although no sweep helps."""
+    is_next_step = any(job.way_back and job.way_back[0] == role() for job in jobs)
+    has_expired = any(job.holder and not (job.is_held or job.is_done) for job in jobs)
+    return (role(),) if is_next_step or has_expired else ()
+
+
+def _with_each_ticket(role: Role, jobs: Jobs, _free: Ticket) -> Calls:
+    return tuple(role(ticket) for job in jobs for ticket in (job.holder, *job.stale_tickets) if ticket in job.tickets)
+
+
+_YES_OR_NO = "Return True if the queue accepts that, False if it refuses, and None if it does not say."
+_ONLY_IF_EXPIRED = "change a running job, or its attempts, only if its own lease has expired"
+VAGUE_ACKS = ("delete", "release", "remove")
+"""A cache or a plain FIFO has these, too."""
+
+PUT = Role(
+    name="put",
+    is_required=True,
+    takes=Takes.JOB,
+    answer=Answer.NOTHING,
+    outcomes=outcomes.of_put,
+    work=_with_a_new_job,
+    guarantees=(NO_EXCEPTIONS, NO_JOB_LOST),
+    remedies={NO_JOB_LOST: "give each job an id of its own, so that a new job replaces no other"},
+    contract="add `job`, which is a short string.",
+    example="queue.enqueue(job)",
+    verbs=("enqueue", "put", "push", "submit", "add", "send", "publish"),
+)
+CLAIM = Role(
+    name="claim",
+    is_required=True,
+    takes=Takes.NOTHING,
+    answer=Answer.NAME_AND_TICKET,
+    outcomes=outcomes.of_claim,
+    work=_if_a_job_waits,
+    guarantees=(ONLY_WHAT_WAS_PUT, ONE_HOLDER, AS_STATED),
+    remedies=dict.fromkeys(
+        (ONE_HOLDER, HOLDER_ACCEPTED), "take only a job without a live lease, and count its new lease from that moment"
+    ),
+    contract=(
+        "take a job without waiting. Return None if there is none, or else the string that was put and a ticket,"
+        " which is any object. Note that timeout=0 means 'forever' in some packages."
+    ),
+    example="return (job := queue.claim()) and (job.payload, job)",
+    verbs=("claim", "lease", "reserve", "dequeue", "receive", "read", "take", "acquire", "fetch", "get", "pop"),
+)
+ACK = Role(
+    name="ack",
+    is_required=True,
+    takes=Takes.TICKET,
+    answer=Answer.YES_OR_NO,
+    outcomes=UseOfTicket(Effect.FINISHES),
+    work=_with_each_ticket,
+    guarantees=(HOLDER_ACCEPTED, ACK_IS_FINAL, STALE_ACK),
+    remedies={
+        ACK_IS_FINAL: "mark the job as done, or delete it, whenever the function returns True or None for its holder",
+        NO_JOB_LOST: "if the ticket is refused, leave the job as it is",
+    },
+    contract=f"report that the job is done. {_YES_OR_NO}",
+    example="return queue.complete(ticket)",
+    verbs=("ack", "acknowledge", "complete", "completed", "done", "finish", "succeed", *VAGUE_ACKS),
+)
+NACK = Role(
+    name="nack",
+    is_required=False,
+    takes=Takes.TICKET,
+    answer=Answer.YES_OR_NO,
+    outcomes=UseOfTicket(Effect.RELEASES),
+    work=_with_each_ticket,
+    guarantees=(STALE_NACK, CRASH_USES_ATTEMPT),
+    remedies={
+        NO_JOB_LOST: "put the job back while it has attempts left; if it is meant to have one attempt, state attempts=1"
+    },
+    contract=f"if the queue can, give the job back for another attempt. {_YES_OR_NO}",
+    example="return queue.fail(ticket)",
+    verbs=("nack", "retry", "requeue", "reschedule", "release", "fail", "failed", "reject", "visibility", "vt"),
+)
+EXTEND = Role(
+    name="extend",
+    is_required=False,
+    takes=Takes.TICKET,
+    answer=Answer.YES_OR_NO,
+    outcomes=UseOfTicket(Effect.KEEPS),
+    work=_with_each_ticket,
+    guarantees=(EXTEND_HOLDS, STALE_EXTEND, LEASE_ENDS),
+    remedies={
+        NO_JOB_LOST: "the lease does not end after an extend; write its end in the unit and the form that claim() uses",
+        EXTEND_HOLDS: "count the new lease from the time of the extend, and refuse it if the job has been taken away",
+    },
+    contract=f"if the queue can, renew the lease. {_YES_OR_NO}",
+    example="return queue.heartbeat(ticket)",
+    verbs=("extend", "heartbeat", "renew", "touch", "visibility", "vt"),
+)
+SWEEP = Role(
+    name="sweep",
+    is_required=False,
+    takes=Takes.NOTHING,
+    answer=Answer.NOTHING,
+    outcomes=outcomes.of_chore,
+    work=_if_a_job_is_stuck,
+    guarantees=(NO_EXCEPTIONS,),
+    remedies={
+        ONE_HOLDER: _ONLY_IF_EXPIRED,
+        HOLDER_ACCEPTED: _ONLY_IF_EXPIRED,
+        NO_JOB_LOST: f"put each expired job back, and {_ONLY_IF_EXPIRED}; if a job has one attempt, state attempts=1",
+    },
+    contract="if expired leases need periodic work, do all of it once.",
+    example="queue.requeue_expired()",
+    verbs=("sweep", "reap", "reclaim", "recover", "expired", "expire", "stale", "stalled", "timeouts"),
+)
+
+ROLES = {role.name: role for role in (PUT, CLAIM, ACK, NACK, EXTEND, SWEEP)}
+
+
+def roles_of(terms: Terms) -> list[Role]:
+    """Return the roles that a check file defines."""
+    return [ROLES[name] for name in terms.habits.roles]
+
+
+def missing_role(guarantee: Guarantee, terms: Terms) -> Role | None:
+    """Return the role that a check file would need to define for a guarantee to be tried."""
+    owners = [role for role in ROLES.values() if guarantee in role.guarantees]
+    return None if any(role.name in terms.habits.roles for role in owners) else owners[0]

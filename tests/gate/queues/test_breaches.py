@@ -1,0 +1,32 @@
+"""How a check of races or kills goes on after a breach."""
+
+from types import SimpleNamespace
+
+from fencepost import QueueGuarantees
+from fencepost.gate.queues.breaches import Breaches
+from fencepost.gate.violations.problems import ProcessExited
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.queues.guarantees import NO_JOB_LOST
+from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.terms import Terms
+
+
+def run(*, fails_without_snapshot):
+    target = SimpleNamespace(model=QueueJudge(Terms(QueueGuarantees(), Habits(roles=("put", "claim", "ack")))))
+    breaches = Breaches(SimpleNamespace(target=target))
+
+    def trials():
+        if NO_JOB_LOST not in target.model.waived and (breaches.trusts_snapshots or fails_without_snapshot):
+            raise Violation(ProcessExited(), guarantee=NO_JOB_LOST)
+
+    breaches.run(trials, repeats=lambda _violation: fails_without_snapshot)
+    return [violation.guarantee for violation in breaches.found], breaches.trusts_snapshots
+
+
+def test_a_breach_stands_if_it_repeats_from_an_empty_storage():
+    assert run(fails_without_snapshot=True) == ([NO_JOB_LOST], True)
+
+
+def test_otherwise_the_trials_are_repeated_without_snapshots():
+    assert run(fails_without_snapshot=False) == ([], False)
