@@ -14,7 +14,6 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from fencepost.base.errors import ConfigError
-from fencepost.model.conventions import Conventions
 
 WAIT = "wait"
 """The name of the operation that advances the clock. The engine performs it; the target has no such function."""
@@ -121,8 +120,6 @@ class Model:
 
     _allows_writes_between_commits = False
     """Whether any outcome is correct once another client has written in one of the states of ``between``."""
-
-    _engine_conventions = Conventions()
 
     def actions(self, state: Any) -> Iterable[Call]:
         """Return the calls to try in this state. They must lead to finitely many states, since all are visited."""

@@ -1,18 +1,16 @@
 """What the engine asks a model besides its steps: who makes a call, what a result says, and what a trial has shown.
 
-The defaults suit a model that a user writes. A built-in model that knows less than the exact state overrides them.
+The defaults suit a model that a user writes. A built-in model that knows less than the exact state also derives from
+``Conventions``, and overrides them. They are no part of ``Model``, whose public names are left to a user's operations.
 """
-
-from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
-if TYPE_CHECKING:
-    from fencepost.model.base import Call
-    from fencepost.model.history import Operation
+from fencepost.model.base import Call
+from fencepost.model.history import Operation
 
 
 @dataclass(frozen=True, kw_only=True)

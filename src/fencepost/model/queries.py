@@ -13,6 +13,8 @@ from fencepost.model.conventions import Conventions
 
 T = TypeVar("T")
 
+_USUAL_CONVENTIONS = Conventions()
+
 
 def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
     """Apply the call to the model, and return each pair of a new state and a result that the model allows."""
@@ -34,7 +36,7 @@ def allows_writes_between_commits(model: Model) -> bool:
 
 
 def conventions_of(model: Model) -> Conventions:
-    return model._engine_conventions  # noqa: SLF001 - as in ``steps``
+    return model if isinstance(model, Conventions) else _USUAL_CONVENTIONS
 
 
 def allowed_calls(model: Model, state: Any) -> Mapping[str, list[Call]]:

@@ -47,7 +47,7 @@ def test_only_a_further_runner_is_told_that_the_results_repeat(request, tmp_path
         return Result(Status.PASSED)
 
     monkeypatch.setattr(collection, "Runner", start_runner)  # real ones would overlap only by timing
-    settings = SimpleNamespace(exercises={}, known=[], acceptance=Acceptance(), run_settings=RunSettings())
+    settings = SimpleNamespace(exercises={}, known=[], acceptance=Acceptance(), run_settings=RunSettings(), effort=1)
     (file,) = collection.target_files(request.session, [str(tmp_path / "mine.py")], settings, RunnerContext())
     file.load()
     assert file.run_check(Check("kill", "first"), "first").status is Status.PASSED

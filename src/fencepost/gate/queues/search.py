@@ -5,8 +5,9 @@ Design
 Each sequence starts on an empty queue. It repeats the calls that first led to a state, and makes one move. An ending
 and a drain then show whatever the move has damaged. The judge sees every result.
 
-A move that is new to its *outline*, which has only the phase of each job, goes ahead of the others. So a search that
-its budget cuts short has still tried each move in each kind of state.
+The order is that of a width-based planner: a move goes ahead if it is the first of its kind to meet some *feature*,
+such as a first job that is dead, and next if it is the first to meet a pair of phases. So what a budget cuts off is
+mostly combinations of what has been tried.
 
 A breach is shrunk at once. Its trigger then excuses it, and the same sequence is made again, since it may break more.
 
@@ -30,7 +31,7 @@ from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.queues.moves import Move, ending, moves_from
 from fencepost.gate.queues.sequences import Reached, before_the_drain, calls_of, make, quickly
 from fencepost.gate.queues.shrinking import REPETITIONS, repeated, shortest
-from fencepost.gate.queues.stages import jobs_in, key_of, outline_of
+from fencepost.gate.queues.stages import features_of, jobs_in, key_of, outline_of
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
@@ -90,10 +91,11 @@ class _Search:
         self._work_left = budget
         self._findings = Findings()
         self._keys: set[Hashable] = set()
-        self._outlines: set[Hashable] = set()
+        self._met: set[tuple[Hashable, Hashable]] = set()
+        """Each kind of move with each feature and each outline that it is to meet."""
         self._causes: set[tuple[Guarantee, str]] = set()
-        self._frontiers: list[deque[_Edge]] = [deque(), deque(), deque()]
-        """The moves that are new to their outline, the other moves on one job, and those on two."""
+        self._frontiers: list[deque[_Edge]] = [deque() for _ in range(4)]
+        """The moves that meet a new feature, those that meet a new outline, the others on one job, and those on two."""
 
     @property
     def _judge(self) -> QueueJudge:
@@ -122,11 +124,16 @@ class _Search:
             return
         self._keys.add(key)
         self._findings.paths.append(reached)
+        features = features_of(self._terms, jobs)
         outline = outline_of(self._terms, jobs)
         for move in moves_from(self._terms, reached.states):
-            is_new = (outline, move.kind) not in self._outlines
-            self._outlines.add((outline, move.kind))
-            self._frontiers[0 if is_new else len(jobs)].append(_Edge(reached, move))
+            meetings = {(move.kind, feature) for feature in features}
+            if not meetings <= self._met:
+                rank = 0
+            else:
+                rank = 1 + len(jobs) if (move.kind, outline) in self._met else 1
+            self._met |= {*meetings, (move.kind, outline)}
+            self._frontiers[rank].append(_Edge(reached, move))
 
     def _follow(self, calls: Calls) -> Reached | None:
         """Make a sequence, and return where it has led before its ending. None if it fails only now and then."""

@@ -65,9 +65,15 @@ def key_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
     return (*stages, any(stage.has_stale_ticket for stage in stages) and any(job.may_have_old_id for job in jobs))
 
 
-def outline_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
-    """Return a coarser key: the stage of a single job, or the phases of two."""
-    return (stage_of(terms, jobs[0]),) if len(jobs) == 1 else tuple(phase_of(terms, job) for job in jobs)
+def features_of(terms: Terms, jobs: Jobs) -> set[Hashable]:
+    """Return the parts of a key, each by itself."""
+    *stages, last = key_of(terms, jobs)
+    details = zip(Detail._fields, last, strict=True) if isinstance(last, Detail) else [("old id", last)]
+    return {(len(jobs), *feature) for feature in (*enumerate(stages), *details)}
+
+
+def outline_of(terms: Terms, jobs: Jobs) -> tuple[Phase, ...]:
+    return tuple(phase_of(terms, job) for job in jobs)
 
 
 def stage_of(terms: Terms, job: Job) -> Stage:

@@ -80,7 +80,7 @@ def why_not_tried(guarantee: Guarantee, survey: Survey) -> str:
         return "a call did not return"
     if reason := why_impossible(guarantee, survey.terms):
         return reason
-    if guarantee.untried == NOT_REACHED and survey.findings.moves_left:
+    if (guarantee.untried == NOT_REACHED or guarantee in FENCED) and survey.findings.moves_left:
         return "the search was cut short before it came that far"
     return guarantee.untried
 

@@ -57,8 +57,9 @@ class QueueJudge(Model, Conventions):
     offers_tickets: bool = False
     """Whether ``actions`` has all calls. Otherwise it has those that any process can make, also after a kill."""
 
-    def __post_init__(self) -> None:
-        vars(self).update(empty=State((), (0,) * len(self.known)), _engine_conventions=self)
+    @cached_property
+    def empty(self) -> State:
+        return State((), (0,) * len(self.known))
 
     # What is owed
 
