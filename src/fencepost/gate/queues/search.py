@@ -31,7 +31,7 @@ from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.queues.moves import Move, ending, moves_from
 from fencepost.gate.queues.sequences import Reached, before_the_drain, calls_of, make, quickly
 from fencepost.gate.queues.shrinking import REPETITIONS, repeated, shortest
-from fencepost.gate.queues.stages import features_of, jobs_in, key_of, outline_of
+from fencepost.gate.queues.stages import Phase, features_of, jobs_in, key_of, outline_of
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
@@ -127,13 +127,13 @@ class _Search:
         features = features_of(self._terms, jobs)
         outline = outline_of(self._terms, jobs)
         for move in moves_from(self._terms, reached.states):
-            meetings = {(move.kind, feature) for feature in features}
-            if not meetings <= self._met:
-                rank = 0
-            else:
-                rank = 1 + len(jobs) if (move.kind, outline) in self._met else 1
-            self._met |= {*meetings, (move.kind, outline)}
-            self._frontiers[rank].append(_Edge(reached, move))
+            self._frontiers[self._rank(move, features, outline)].append(_Edge(reached, move))
+            self._met.update((move.kind, each) for each in (*features, outline))
+
+    def _rank(self, move: Move, features: set[Hashable], outline: tuple[Phase, ...]) -> int:
+        if any((move.kind, feature) not in self._met for feature in features):
+            return 0
+        return 1 + len(outline) if (move.kind, outline) in self._met else 1
 
     def _follow(self, calls: Calls) -> Reached | None:
         """Make a sequence, and return where it has led before its ending. None if it fails only now and then."""

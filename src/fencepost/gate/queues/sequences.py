@@ -63,5 +63,14 @@ def before_the_drain(violation: Violation) -> Sequence[Operation]:
 
 def quickly(session: Session, function: Callable[[], ResultT]) -> ResultT:
     """Run some trials on the handles that are open, if that is allowed. A violation does not count until it repeats."""
-    with session.reuse.on_reused_handles() if session.reuse.is_allowed else session.reuse.on_new_handles():
+    reuse = session.reuse
+    if reuse.is_allowed:
+        try:
+            with reuse.on_reused_handles():
+                return function()
+        except Violation:
+            raise
+        except Exception:  # noqa: BLE001 - as when the storage cannot be restored under them; a real one comes back
+            reuse.forbid()
+    with reuse.on_new_handles():
         return function()

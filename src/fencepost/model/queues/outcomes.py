@@ -129,7 +129,7 @@ def _broken_by_finding_nothing(terms: Terms, jobs: Jobs) -> tuple[Guarantee, ...
         return (NO_JOB_LOST,)
     for job in owed:
         if job.until_due == () and job.kept_by:
-            return (job.kept_by, *job.fences)
+            return (job.kept_by, *job.fences, NO_JOB_LOST)
     if owed and all(job.until_due == () for job in unfinished):
         return (AS_STATED,)
     return ()
