@@ -70,9 +70,10 @@ def evidence(history, habits=HABITS, **options):
     return {guarantee.name for guarantee in judge.tested_by(final_states(judge, earlier), last)}
 
 
-def heartbeats(ticket, answer=""):
-    """Extend a ticket for long enough that the job of a dead worker must be back."""
-    return f"extend {ticket} {answer}" + f", wait 40, extend {ticket} {answer}" * 4 + ", sweep"
+def heartbeats(ticket, answer="", looks=8):
+    """Extend a ticket for long enough that the job of a dead worker must be back. A last claim is to follow."""
+    beat = f", wait 40, extend {ticket} {answer}"
+    return f"extend {ticket} {answer}" + beat * 4 + ", sweep, claim 3" * (looks - 1) + ", sweep"
 
 
 BREACHES = [
@@ -120,6 +121,7 @@ def test_a_breach_is_blamed_on_its_guarantee(name, history):
         f"{HELD}, wait 120, extend 1, ack 1 raises, {PATIENCE}",
         f"{HELD}, nack 1 yes, ack 1 yes, claim 2 a",
         f"{HELD}, nack 1 yes, ack 1 no, {PATIENCE}",
+        f"{BOTH_HELD}, {heartbeats(2, 'yes', looks=7)}, claim 3",
         f"{BOTH_HELD}, extend 2 yes, wait 40, sweep, wait 40, wait 40, wait 40, sweep, claim 3",
         f"{HELD}, put b, wait 120, sweep, claim 2 b, {heartbeats(2, 'yes')}, claim 3",
         f"{HELD}, wait 120, ack 1, claim 2 a",
@@ -189,7 +191,12 @@ def test_time_passes_within_a_call():
         ("ack-is-final", f"{HELD}, ack 1, claim 2", f"{HELD}, wait 120, ack 1, claim 2", HABITS),
         ("no-job-lost", HELD, HELD, replace(HABITS, life_s=100)),
         ("stale-extend", f"{TAKEN_OVER}, extend 1 no", f"{TAKEN_OVER}, extend 1", SILENT),
-        ("stale-extend", f"{TAKEN_OVER}, {heartbeats(1)}, claim 3 a", f"{TAKEN_OVER}, extend 1, claim 3", SILENT),
+        (
+            "stale-extend",
+            f"{TAKEN_OVER}, {heartbeats(1, looks=1)}, claim 3 a",
+            f"{TAKEN_OVER}, extend 1, wait 200, sweep, claim 3 a",
+            SILENT,
+        ),
         (
             "stale-nack",
             f"{TAKEN_OVER}, nack 1, claim 3",

@@ -167,6 +167,17 @@ class WaitsForAJob(Ordinary):
         return job
 
 
+class SleepsAfterAClaim(Ordinary):
+    def claim(self):
+        job = super().claim()
+        time.sleep(5)
+        return job
+
+
+class SweepsOneJobAtATime(Ordinary):
+    expired = f"id = (SELECT min(id) FROM jobs WHERE {Ordinary.expired})"
+
+
 class SweepsAfterAGracePeriod(Ordinary):
     expired = "status = 'running' AND until + 60 < :now"
     extend_if = f"{Ordinary.held} AND :now <= until"
@@ -363,6 +374,13 @@ class LeaseCountsFromThePut(Ordinary):
 
 class NackReleasesAll(Ordinary):
     nack_if = f"status = 'running' AND EXISTS (SELECT 1 FROM jobs WHERE {Ordinary.held})"
+
+
+class NackEndsAllLeases(Ordinary):
+    def nack(self, job):
+        is_accepted = super().nack(job)
+        self.run(f"UPDATE jobs SET until = :now WHERE {is_accepted} AND status = 'running'")
+        return is_accepted
 
 
 class NackRevivesItsOwnJob(Ordinary):

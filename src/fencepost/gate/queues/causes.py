@@ -149,7 +149,7 @@ class _Inquest:
         if guarantee == HOLDER_ACCEPTED and last is self._claim_of_harmed:
             return self._wrong
         if guarantee in (ONE_HOLDER, HOLDER_ACCEPTED) and last.role is SWEEP:
-            return self._claim_with_a_wrong_lease() or last
+            return self._writer_of_a_wrong_lease(since_claim[: since_claim.index(last)]) or last
         return last
 
     def _culprit_of_extension(self) -> Step:
@@ -165,11 +165,11 @@ class _Inquest:
         put = next(step for step in self._earlier if step.role is PUT and step.job == self._harmed)
         suspects = self._earlier[self._earlier.index(put) :]
         culprit = next((step for step in suspects if not self._is_within_reach(self._calls_up_to(step))), self._wrong)
-        if culprit.role not in (CLAIM, PUT) or culprit.job != self._harmed:
+        if culprit.role is not CLAIM and culprit is not put:
             return culprit
-        # That call has done what it should, so the harm comes from the calls that look for the job.
+        # That call has probably done what it should, so the harm comes from the calls that look for the job.
         rivals = [step for step in self._earlier if has_claimed(step.operation) and step.job != self._harmed]
-        return rivals[-1] if rivals and culprit is put else self._last(SWEEP) or culprit
+        return rivals[-1] if rivals and self._claim_of_harmed is None else self._last(SWEEP) or culprit
 
     def _for_another_job(self, culprit: Step) -> Guarantee:
         breach = f"{culprit.role}() for {culprit.job!r} also changes {self._harmed!r}, so {self._guarantee.breach}"
@@ -227,11 +227,13 @@ class _Inquest:
         start = (PUT(JOB_NAMES[0]), *terms.habits.after_put, claim(ticket))
         return (*start, terms.short_wait(terms.lease_s), EXTEND(ticket))
 
-    def _claim_with_a_wrong_lease(self) -> Step | None:
-        """Return the claim of the harmed job if the sweep respects the lease once an extend has written it anew."""
-        step = self._claim_of_harmed
-        if step is None or EXTEND.name not in self._judge.terms.habits.roles:
+    def _writer_of_a_wrong_lease(self, suspects: Sequence[Step]) -> Step | None:
+        """Return the first call after which an extend, which writes the lease anew, makes the sweep respect it."""
+        if self._claim_of_harmed is None or EXTEND.name not in self._judge.terms.habits.roles:
             return None
-        before = self._calls_up_to(step)
-        after = calls_of(self._operations)[len(before) :]
-        return step if self._passes((*before, EXTEND(step.operation.call.ticket), *after)) else None
+        repair = EXTEND(self._claim_of_harmed.operation.call.ticket)
+        for step in suspects:
+            before = self._calls_up_to(step)
+            if self._passes((*before, repair, *calls_of(self._operations)[len(before) :])):
+                return step
+        return None

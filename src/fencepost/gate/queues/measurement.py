@@ -85,9 +85,9 @@ class _Experiment:
         return operation.result if has_claimed(operation) else None
 
     def claims_at_once(self) -> bool:
-        """Return whether the job is there. A claim that has to wait for it only shows that it comes later."""
+        """Return whether the job is there. A claim that takes longer than usual only shows that it comes later."""
         operation = self.call(POLL)
-        return has_claimed(operation) and operation.seconds < MIN_LEASE_S
+        return has_claimed(operation) and operation.seconds < self._judge.terms.habits.claim_s + MIN_LEASE_S
 
     def answer(self, role: Role, ticket: Ticket | None = None) -> object:
         """Call a role, by default with the latest ticket."""
@@ -178,6 +178,7 @@ class _Laboratory:
         if result != JOB:
             reason = f"returns the job {result!r} after put({JOB!r}), but must return the string that was put"
             raise self._mistake(CLAIM, reason)
+        self._learn(claim_s=self._waiting().call(POLL).seconds)
 
     def _measure_restart(self) -> None:
         """See what a new process does with a job that was running, as in ``UPDATE jobs SET state = 'new'``."""
@@ -326,7 +327,7 @@ class _Laboratory:
         def outcome_of(role: Role, *, on_new_handle: bool) -> tuple[bool, object]:
             experiment = self._held()
             if on_new_handle:
-                independent_copy(session.call_log.tickets)
+                independent_copy(session.call_log.tickets)  # a snapshot would drop them in silence
                 session.snapshots.restore(session.snapshots.take_within_trial())
             recipe = self._habits.after_nack if role.effect is Effect.RELEASES else self._habits.after_crash
             return experiment.is_accepted(role), experiment.follow(recipe or ()).claim()

@@ -142,10 +142,11 @@ class _Mover:
             return
         pause = self._terms.short_wait(self._terms.extension_s)
         count = math.ceil(seconds_in(until_back[:1]) / seconds_in([pause]))
-        rest = claimed_by(self._free, until_back[1:])
+        looks = claimed_by(self._free, until_back[1:])
         for role in self._roles_that(Effect.KEEPS) if count <= MAX_HEARTBEATS else ():
             for ticket in job.tickets:
-                calls = (role(ticket), *(pause, role(ticket)) * count, *rest)
+                is_anyone_dead = len(self._jobs) > 1 or ticket != job.holder
+                calls = (role(ticket), *(pause, role(ticket)) * count, *(looks if is_anyone_dead else ()))
                 yield Move((role.name, "again and again", job.name, ticket == job.holder), calls, leads_on=False)
 
     def _during_one_lease(self, job: Job) -> Iterator[Move]:

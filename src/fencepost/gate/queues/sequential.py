@@ -1,9 +1,11 @@
 """The technique ``guarantees``, which reports what the search has found while the file was loading."""
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
+from fencepost.base.notices import Topic, post
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, discrepancies
 from fencepost.gate.queues.search import Findings, Witness, search
@@ -42,12 +44,7 @@ class Sequential(Technique):
     def __init__(self, survey: Survey) -> None:
         self._survey = survey
         self._terms = survey.terms
-        self._witnesses: dict[str, Witness] = {}
-        for guarantee in GUARANTEES if survey.findings else ():
-            assert survey.findings
-            of_guarantee = [each for each in survey.findings.witnesses if each.guarantee == guarantee]
-            for number, witness in enumerate(of_guarantee, 1):
-                self._witnesses[guarantee.name if number == 1 else f"{guarantee.name} {number}"] = witness
+        self._witnesses = _by_part(survey.findings.witnesses if survey.findings else ())
         self._shown = {each.demonstration.part: each for each in discrepancies(self._terms) if each.demonstration}
 
     def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
@@ -64,26 +61,27 @@ class Sequential(Technique):
             context.stats.update({SEQUENCES: findings.sequences, STATES: len(findings.paths)})
             context.stats[MOVES_LEFT] = findings.moves_left
         if witness := self._witnesses.get(context.part):
-            raise self._breach(context, QueueJudge(self._terms, witness.known), witness.calls)
+            violation = _breach(context, QueueJudge(self._terms, witness.known), witness.calls)
+            raise violation or Unsupported("some calls have broken this guarantee, but not when they were repeated")
         if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
-            raise self._warning(context, discrepancy, discrepancy.demonstration)
+            self._demonstrate(context, findings, discrepancy, discrepancy.demonstration)
+            return
         self._require_evidence(BY_NAME[context.part], findings)
         context.stats[KEPT] += 1
 
-    def _breach(self, context: CheckContext, judge: QueueJudge, calls: Calls) -> Violation:
-        context.target.model = judge  # the diagnosis needs it, too
-        with context.session as session:
-            if violation := repeated(session, calls, REPETITIONS):
-                return for_report(session, violation)
-        raise Unsupported("some calls have broken this guarantee, but not when they were repeated")
-
-    def _warning(self, context: CheckContext, discrepancy: Discrepancy, demonstration: Demonstration) -> Violation:
-        judge = QueueJudge(replace(self._terms, habits=demonstration.habits))
-        violation = self._breach(context, judge, demonstration.calls)
+    def _demonstrate(
+        self, context: CheckContext, findings: Findings, discrepancy: Discrepancy, demonstration: Demonstration
+    ) -> None:
+        """Raise the discrepancy as a warning with a reproducer. If a known breach is in the way, only post it."""
+        judge = QueueJudge(replace(self._terms, habits=demonstration.habits), findings.known)
+        violation = _breach(context, judge, demonstration.calls)
+        if violation is None:
+            post(Topic.UNCHECKED, discrepancy.text)
+            return
         guarantee = replace(discrepancy.guarantee, breach=discrepancy.text, remedy=demonstration.remedy)
         guarantee = replace(guarantee, waiver="", is_advice=True)
         named = [each for each in violation.operations if each.call.function == str(demonstration.culprit)]
-        return replace(violation, guarantee=guarantee, culprit=named[-1] if named else violation.culprit, notes=())
+        raise replace(violation, guarantee=guarantee, culprit=named[-1] if named else violation.culprit, notes=())
 
     def _require_evidence(self, guarantee: Guarantee, findings: Findings) -> None:
         """Skip a guarantee that no sequence could break. That limits the verdict if the user must be relying on it."""
@@ -98,3 +96,20 @@ class Sequential(Technique):
         with context.session as session:
             search(session, context.effort)
         raise ConfigError("a call did not return while the file was loading, but that did not happen again")
+
+
+def _by_part(witnesses: Sequence[Witness]) -> dict[str, Witness]:
+    counts: Counter[str] = Counter()
+    by_part = {}
+    for witness in witnesses:
+        name = witness.guarantee.name
+        counts[name] += 1
+        by_part[name if counts[name] == 1 else f"{name} {counts[name]}"] = witness
+    return by_part
+
+
+def _breach(context: CheckContext, judge: QueueJudge, calls: Calls) -> Violation | None:
+    context.target.model = judge  # for the rest of this process, since the diagnosis needs it, too
+    with context.session as session:
+        violation = repeated(session, calls, REPETITIONS)
+        return violation and for_report(session, violation)

@@ -18,6 +18,8 @@ class Habits:
     roles: tuple[str, ...]
     empty_error: str = ""
     """The name of the exception with which a claim says that there is no job, if it does not return None."""
+    claim_s: float = 0
+    """How much time passes within a claim that finds a job at once."""
     affirming: tuple[str, ...] = ()
     """The roles that return a true value for a good ticket."""
     refusing: tuple[str, ...] = ()

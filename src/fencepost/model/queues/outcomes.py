@@ -118,7 +118,10 @@ def _shown_by_handing_out(terms: Terms, job: Job) -> tuple[Guarantee, ...]:
     """Had the job been lost, or finished by a stale ticket, the drain would have missed it before it expired."""
     if not terms.is_owed(job) or job.life_s <= seconds_in(job.todo):
         return ()
-    return (NO_JOB_LOST, STALE_ACK) if STALE_ACK in job.late else (NO_JOB_LOST,)
+    shown = [NO_JOB_LOST, STALE_ACK] if STALE_ACK in job.late else [NO_JOB_LOST]
+    if job.kept_by and job.until_due is not None and not seconds_in(job.until_due):
+        shown.append(job.kept_by)
+    return tuple(shown)
 
 
 def _broken_by_finding_nothing(terms: Terms, jobs: Jobs) -> tuple[Guarantee, ...]:

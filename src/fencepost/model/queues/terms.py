@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fencepost.model.base import RESTART, WAIT, Call
-from fencepost.model.queues.calls import POLL, SWEEP, Calls, rounded, wait, without_step
+from fencepost.model.queues.calls import POLL, SWEEP, Calls, rounded, seconds_in, wait, without_step
 from fencepost.model.queues.habits import UNLIMITED, Habits
 from fencepost.model.queues.jobs import Job
 from fencepost.model.queues.options import QueueGuarantees
@@ -14,6 +14,7 @@ SURE_SHARE = 0.95  # of a lease or a life; calls take time, too, and a clock may
 SHORT_SHARE = 2 / 3  # a lease outlasts one short wait, but not two
 OVERDUE_SHARE = 1.5  # a lease that is this much longer than stated is no matter of rounding, or of a short backoff
 ASSUMED_LEASE_S = 30  # for a queue that never takes a job back
+LOOKS = 8
 TIMED_CLAIMS = 2  # after a later claim, the return of a job may take a long backoff
 
 
@@ -56,10 +57,14 @@ class Terms:
 
     @cached_property
     def until_back(self) -> Calls | None:
-        """The calls that take twice as long as it took a job to come back, when no other worker was active."""
+        """The calls after which the job of a dead worker must be back, although another ticket is being extended.
+
+        They wait twice as long as it took otherwise, and look several times, as a sweep may leave some work undone.
+        """
         if not self.habits.has_takeovers:
             return None
-        return self._recipe_after(math.ceil(2 * max([1, *self.habits.crash_delays_s[:TIMED_CLAIMS]])))
+        pause, *look = self._recipe_after(math.ceil(2 * max([1, *self.habits.crash_delays_s[:TIMED_CLAIMS]]))) or ()
+        return None if seconds_in(look) else (pause, *look * LOOKS)  # during a further wait, any lease would end
 
     def _recipe_after(self, seconds: float) -> Calls | None:
         if self.habits.after_crash is None:
@@ -84,7 +89,8 @@ class Terms:
 
     def _due_after(self, job: Job, call: Call) -> Calls | None:
         """Only the measured order of calls makes a job due. An early sweep, for example, may delay the next one."""
-        if not job.until_due:
+        has_heartbeat_stopped = job.kept_by and seconds_in([call]) >= self.extension_s
+        if not job.until_due or has_heartbeat_stopped:
             return None
         rest = without_step(job.until_due, call)
         if rest != job.until_due:
