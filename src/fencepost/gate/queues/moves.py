@@ -19,7 +19,7 @@ from fencepost.gate.queues.stages import (
     phase_of,
 )
 from fencepost.model.base import WAIT, Call
-from fencepost.model.queues.calls import Calls, claim, claimed_by, presented_ticket, rounded, seconds_in, wait
+from fencepost.model.queues.calls import POLL, Calls, claim, claimed_by, presented_ticket, rounded, seconds_in, wait
 from fencepost.model.queues.habits import UNLIMITED
 from fencepost.model.queues.jobs import Job, Jobs, job_of
 from fencepost.model.queues.judge import State, free_workers
@@ -97,6 +97,7 @@ class _Mover:
         for job in self._jobs:
             if is_fresh(self._terms, job) and not (job.extension_s or is_after_late_ticket):
                 yield from self._to_the_last_attempt(job)
+                yield from self._takeover(job)
                 yield from self._heartbeats(job)
                 if len(self._jobs) == 1:
                     yield from self._during_one_lease(job)
@@ -116,6 +117,11 @@ class _Mover:
         yield Move(("step back", job.name), way_back[:1])
         if phase is not Phase.HELD:
             yield Move(("all the way back", job.name), way_back)
+
+    def _takeover(self, job: Job) -> Iterator[Move]:
+        """Single steps lead there, too, but a stale ticket must not come so late that a small budget misses it."""
+        if len(self._jobs) == job.claims == 1 and job.way_back is not None:
+            yield Move("take over", claimed_by(self._free, (*job.way_back, POLL)))
 
     def _to_the_last_attempt(self, job: Job) -> Iterator[Move]:
         terms = self._terms
