@@ -11,15 +11,22 @@ from fencepost.base.errors import ConfigError
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from fencepost.model.linearizability import final_states
 from fencepost.model.queues.calls import SWEEP, wait
-from fencepost.model.queues.guarantees import ACK_IS_FINAL, GUARANTEES
-from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.guarantees import ACK_IS_FINAL, GUARANTEES, STALE_NACK
+from fencepost.model.queues.habits import Effect, FurtherRole, Habits
 from fencepost.model.queues.judge import QueueJudge
-from fencepost.model.queues.roles import EXTEND, ROLES, Role
+from fencepost.model.queues.roles import EXTEND, REJECT, ROLES, Role
 from fencepost.model.queues.terms import Terms
 from fencepost.model.queues.triggers import KnownBreach
+from fencepost.model.queues.values import Value, Values
 
 HABITS = Habits(
     roles=tuple(ROLES),
+    further_roles=(
+        FurtherRole("reject", Effect.FINISHES),
+        FurtherRole("snooze", Effect.RELEASES, recipe=()),
+        FurtherRole("once", Effect.RELEASES, attempts=2, recipe=()),
+        FurtherRole("peek", Effect.KEEPS, has_answer=False),
+    ),
     affirming=("ack", "nack", "extend"),
     refusing=("ack", "nack", "extend"),
     lease_s=60,
@@ -33,6 +40,8 @@ HABITS = Habits(
     tickets_travel=True,
 )
 SILENT = replace(HABITS, affirming=(), refusing=())
+UNIQUE = replace(HABITS, drops_equal_jobs=True)
+DELAY = Values(chosen=Value("put", "delay_s", 1, "delay_s=300", delay_s=300))
 RESULTS = {"": None, "yes": True, "no": False, "raises": Raised("KeyError"), "killed": INDETERMINATE}
 HELD = "put a, claim 1 a"
 TAKEN_OVER = f"{HELD}, wait 120, sweep, claim 2 a"
@@ -43,18 +52,18 @@ PATIENCE = "wait 120, sweep, claim 8, wait 86400, sweep, claim 9"
 def operations(text):
     """Read a history such as "put a, claim 1 a, wait 40, ack 1 yes". A number after a role is a ticket."""
     for step in text.split(", "):
-        function, argument, result = re.fullmatch(r"(\w+) ?(\d+|[ab]\b|) ?(\w*)", step).groups()
+        function, argument, result = re.fullmatch(r"(\w+) ?(\d+|[abc]\b|) ?(\w*)", step).groups()
         if function == "claim":
             call = Call(function, ticket=Ticket(int(argument)))
-        elif function in ("ack", "nack", "extend"):
+        elif function != "wait" and argument.isdigit():
             call = Call(function, (Ticket(int(argument)),))
         else:
             call = Call(function, (int(argument) if argument.isdigit() else argument,) if argument else ())
         yield Operation(call, RESULTS.get(result, result))
 
 
-def judge_of(habits=HABITS, known=(), **options):
-    return QueueJudge(Terms(QueueGuarantees(**options), habits), known)
+def judge_of(habits=HABITS, known=(), values=None, **options):
+    return QueueJudge(Terms(QueueGuarantees(**options), habits, values or Values()), known)
 
 
 def broken(history, habits=HABITS, known=(), **options):
@@ -102,6 +111,23 @@ BREACHES = [
     ("lease-ends", f"{BOTH_HELD}, {heartbeats(2, 'yes')}, claim 3"),
     ("ack-is-final", f"{HELD}, ack 1 yes, nack 1 yes, claim 2 a"),
     ("no-job-lost", f"put b, {HELD}, ack 1 yes, ack 1 no, {PATIENCE}"),
+    ("ack-is-final", f"{HELD}, reject 1 yes, claim 2 a"),
+    ("holder-accepted", f"{HELD}, reject 1 no"),
+    ("stale-reject", f"{TAKEN_OVER}, reject 1 yes, ack 2 no"),
+    ("stale-reject", f"{TAKEN_OVER}, reject 1, {PATIENCE}"),
+    ("stale-nack", f"{TAKEN_OVER}, snooze 1, claim 3 a"),
+    ("stale-extend", f"{TAKEN_OVER}, peek 1, claim 3 a"),
+    ("one-holder", f"{HELD}, peek 1, claim 2 a"),
+    ("no-job-lost", f"{HELD}, snooze 1 yes, {PATIENCE}"),
+    ("cancel-is-final", "put a, cancel a yes, claim 1 a"),
+    ("cancel-is-final", f"{HELD}, cancel a yes, nack 1 yes, claim 2 a"),
+    ("no-job-lost", f"put a, cancel a no, {PATIENCE}"),
+    ("no-job-lost", f"put a, cancel a raises, {PATIENCE}"),
+    ("no-job-lost", f"put a, put b, cancel a yes, {PATIENCE}"),
+    ("one-holder", f"{HELD}, cancel a no, claim 2 a"),
+    ("equal-jobs", f"put a, {HELD}, ack 1 yes, {PATIENCE}"),
+    ("equal-jobs", f"put a, {HELD}, claim 2 a, claim 3 a"),
+    ("equal-jobs", "put a, put a raises"),
     ("crash-uses-attempt", "put a, " + ", ".join(f"claim {number} a, wait 120" for number in range(1, 13))),
 ]
 
@@ -137,6 +163,14 @@ def test_a_breach_is_blamed_on_its_guarantee(name, history):
         f"{TAKEN_OVER}, nack 2 yes, claim 3 a, nack 3 no",
         f"put a, put b, {PATIENCE} a, claim 10",
         f"{HELD}, claim 1, ack 1 yes, {PATIENCE}",
+        f"{TAKEN_OVER}, reject 1 yes, ack 2 yes",
+        f"{HELD}, wait 120, reject 1 yes, {PATIENCE}",
+        f"{HELD}, once 1 yes, claim 2 a, once 2 yes, {PATIENCE}",
+        f"{HELD}, cancel a yes, ack 1 no, {PATIENCE}",
+        f"{HELD}, cancel a no, ack 1 yes, cancel a yes",
+        "put a, cancel a, claim 1 a",
+        f"put a, cancel a, {PATIENCE}",
+        f"put a, {HELD}, claim 2 a, ack 2 yes, ack 1 yes, {PATIENCE}",
         f"{HELD}, ack 1 yes, put b, claim 1 b, ack 1 yes, {PATIENCE}",
     ],
 )
@@ -174,6 +208,36 @@ def test_a_known_breach_is_excused_only_after_its_trigger():
     assert broken(f"{HELD}, wait 40, ack 1 yes, sweep, nack 1, claim 2 a", known=known) == []
     assert broken(f"{HELD}, ack 1 yes, sweep, claim 2 a", known=known) == ["ack-is-final"]
     assert broken(f"{HELD}, nack 1, claim 2 a, ack 2 yes, claim 3 a", known=known) == ["ack-is-final"]
+
+
+def test_a_missing_fence_excuses_only_the_role_that_lacks_it():
+    known = (KnownBreach(STALE_NACK, ("late nack",)),)
+    assert broken(f"{TAKEN_OVER}, nack 1, claim 3 a", known=known) == []
+    assert broken(f"{TAKEN_OVER}, snooze 1, claim 3 a", known=known) == ["stale-nack"]
+
+
+def test_a_further_release_need_not_use_an_attempt():
+    assert broken(f"{HELD}, nack 1, claim 2 a", attempts=1) == ["as-stated"]
+    assert broken(f"{HELD}, snooze 1, claim 2 a", attempts=1) == []
+
+
+def test_a_job_is_not_handed_out_before_its_delay_but_afterwards():
+    assert broken("put a, wait 280, claim 1 a", values=DELAY) == ["not-early"]
+    assert broken("put a, wait 280, claim 1, wait 20, claim 1 a", values=DELAY) == []
+    assert broken(f"put a, {PATIENCE}", values=DELAY) == ["no-job-lost"]
+    assert broken("put a, put c, claim 1 c", values=DELAY) == []
+    assert "not-early" in evidence("put a, claim 1", values=DELAY)
+    assert "not-early" not in evidence("put a, wait 300, claim 1 a", values=DELAY)
+
+
+def test_an_equal_job_must_be_dropped_only_as_far_as_that_was_measured():
+    twice = "claim 1 a, claim 2 a"
+    assert broken(f"put a, put a, {twice}", UNIQUE) == ["equal-jobs"]
+    assert broken(f"put a, put a raises, claim 1 a, ack 1, {PATIENCE}", UNIQUE) == []
+    assert broken(f"put a, wait 120, put a, {twice}", UNIQUE) == []
+    assert broken(f"{HELD}, put a, claim 2 a", UNIQUE) == []
+    assert broken(f"{HELD}, put a, claim 2 a", replace(UNIQUE, drops_equal_held_jobs=True)) == ["equal-jobs"]
+    assert broken(f"{HELD}, put a, ack 1 no", UNIQUE) == ["equal-jobs"]
 
 
 def test_time_passes_within_a_call():
@@ -228,7 +292,7 @@ def test_an_incomplete_role_fails(name):
 
 
 def test_each_guarantee_belongs_to_a_role():
-    assert {guarantee for role in ROLES.values() for guarantee in role.guarantees} == set(GUARANTEES)
+    assert {guarantee for role in (*ROLES.values(), REJECT) for guarantee in role.guarantees} == set(GUARANTEES)
 
 
 def test_a_late_ack_is_wrong_only_if_the_user_says_so():
@@ -273,12 +337,29 @@ def test_a_restart_ends_the_claims_of_a_queue_without_leases():
         (HELD, "nack 1 no, sweep", "wait 5, claim 2 a", []),
         (TAKEN_OVER, "nack 1 no, sweep", "wait 5, claim 3 a", ["stale-nack"]),
         (HELD, "ack 1 yes, extend 1 yes", "wait 120, claim 2 a", ["ack-is-final"]),
+        ("put a", "cancel a raises, sweep", PATIENCE, []),
+        ("put a", "cancel a no, sweep", PATIENCE, ["no-job-lost"]),
     ],
 )
 def test_concurrent_calls(before, race, after, names):
+    assert broken(with_race(before, race, after)) == names
+
+
+def with_race(before, race, after):
     history = in_sequence(operations(before))
     history += overlapping(list(operations(race)), next_time(history))
-    assert broken(history + in_sequence(operations(after), next_time(history))) == names
+    return history + in_sequence(operations(after), next_time(history))
+
+
+def test_a_cancel_that_refuses_running_jobs_cannot_have_come_second():
+    history = with_race("put a", "claim 1 a, cancel a yes", "ack 1")
+    assert broken(history) == []
+    assert broken(history, replace(HABITS, cancels_held_jobs=False)) == ["cancel-is-final"]
+
+
+def test_the_delay_of_a_stalled_put_may_be_over():
+    assert broken(with_race("sweep", "put a, claim 1 a", "sweep"), values=DELAY) == ["not-early"]
+    assert broken(with_race("put b, wait 400", "put a, claim 1 b", "claim 2 a"), values=DELAY) == []
 
 
 @dataclass
@@ -399,4 +480,5 @@ def test_a_wrong_option_is_refused(options, message):
 
 
 def test_each_guarantee_is_broken_by_some_history_here():
-    assert {guarantee.name for guarantee in GUARANTEES} == {name for name, _ in BREACHES} | {"stale-ack", "as-stated"}
+    with_options = {"stale-ack", "as-stated", "not-early"}
+    assert {guarantee.name for guarantee in GUARANTEES} == {name for name, _ in BREACHES} | with_options

@@ -1,4 +1,4 @@
-"""The list of techniques, and the order of their checks. To add a technique, add it to ``techniques_for``."""
+"""The list of techniques, and the order of their checks. To add a technique, add it to ``all_techniques``."""
 
 from collections.abc import Iterable
 
@@ -10,8 +10,6 @@ from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.lock_techniques.faults import CancelHolder, ForkHolder, KillHolder
 from fencepost.gate.lock_techniques.races import InterleaveHolders
 from fencepost.gate.lock_techniques.serial import FormerHolders, HolderAnswers
-from fencepost.gate.queues.survey import Survey
-from fencepost.gate.queues.techniques import for_queue
 from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers
@@ -34,8 +32,8 @@ from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions.technique import Versions
 
 
-def techniques_for(target: Target, survey: Survey | None = None) -> list[Technique]:
-    """Return the techniques that may apply to a target. Those that find the most bugs for their time come first."""
+def all_techniques(target: Target) -> list[Technique]:
+    """Return the techniques in their general form. Those that find the most bugs for their time come first."""
     techniques: list[Technique] = [
         Answers(),
         WithCancellation(Interleave()),
@@ -53,9 +51,12 @@ def techniques_for(target: Target, survey: Survey | None = None) -> list[Techniq
     ]
     if isinstance(target, Exercise) and target.contract:
         techniques += [Clauses(target.contract), Tidy()]
-    techniques += [Versions(), WithCancellation(Crowd()), Forks()]
-    if survey:
-        return for_queue(techniques, survey, target)
+    return [*techniques, Versions(), WithCancellation(Crowd()), Forks()]
+
+
+def techniques_for(target: Target) -> list[Technique]:
+    """Return the techniques that may apply to a target. A queue has its own, in ``fencepost.gate.queues``."""
+    techniques = all_techniques(target)
     if isinstance(target.model, LockModel):
         return _for_lock(techniques)
     if target.recovered_parts:

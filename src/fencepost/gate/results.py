@@ -63,11 +63,18 @@ class Check:
     limit_s: float = STALL_TIMEOUT_S
     """The check is killed if it makes no progress for this long."""
     priority: Priority = field(default=Priority.ORDINARY, compare=False)
+    value: str = ""
+    """For a queue, the offered value that takes the place of the usual one, such as ``limit=1``."""
 
     @property
     def name(self) -> str:
-        """The name on the command line and in reports, such as ``kill[short]``."""
-        return f"{self.technique}[{self.part}]"
+        """The name on the command line and in reports, such as ``kill[short]`` or ``interleave[claim, limit=1]``."""
+        return f"{self.technique}[{self.detail}]"
+
+    @property
+    def detail(self) -> str:
+        """What tells the check from the others of its technique."""
+        return f"{self.part}, {self.value}" if self.value else self.part
 
     def to_json(self) -> JsonObject:
         return asdict(self)
@@ -143,8 +150,12 @@ class GuaranteeTable:
     measured: str
     searched: str
     """How far the search has come."""
+    values: list[str]
+    """What was tried with the values that the file offers."""
     broken: list[str]
     """The guarantees that sequential calls have broken."""
+    unrepeated: dict[str, str]
+    """The guarantees that they have broken only once, each with the text of its row."""
     waived: list[str]
     tested: dict[str, int]
     """How many sequences could have broken each guarantee."""

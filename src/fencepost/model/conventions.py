@@ -4,7 +4,7 @@ The defaults suit a model that a user writes. A built-in model that knows less t
 ``Conventions``, and overrides them. They are no part of ``Model``, whose public names are left to a user's operations.
 """
 
-from collections.abc import Callable, Collection, Hashable, Sequence
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Protocol
@@ -97,6 +97,10 @@ class Conventions:
     def usage_of(self, _function: str) -> str:
         """Return advice on how to write a function of the check file, if there is any."""
         return ""
+
+    def chosen_values(self, _call: Call) -> Mapping[str, int]:
+        """Return which of its offered values each parameter gets that the call leaves open. ``RESTART`` is ``open``."""
+        return {}
 
     def after_time(self, state: Any, _seconds: float) -> Any:
         """Return the state after time has passed within a call."""

@@ -25,7 +25,7 @@ def check_file(directory, cls, options="", extra=""):
     lines = [
         f"import sys; sys.path.append({str(Path(__file__).parents[3])!r})",
         "from fencepost import QueueGuarantees",
-        f"from {__name__} import {cls.__name__}",
+        f"from {cls.__module__} import {cls.__name__}",
         f"MODEL = QueueGuarantees({options})",
         f"def open(path): return {cls.__name__}(path)",
         *(line for role, line in ROLES.items() if getattr(cls, role, None)),

@@ -20,6 +20,7 @@ slow = pytest.mark.slow
 
 QUICK = RunSettings(effort=0.01)
 USUAL = "a lease of 60 s, a backoff of 5 s, 3 attempts"
+UNIQUE = "an equal job is dropped"
 LOST_LEASE = ["one-holder", "holder-accepted"]
 CORRECT = {
     leased.Ordinary: USUAL,
@@ -43,7 +44,7 @@ CORRECT = {
     leased.ExtendsByLess: "a lease of 60 s, 10 s after an extend, a backoff of 5 s, 3 attempts",
     leased.Expires: "a lease of 5 s, a backoff of 5 s, 3 attempts, a job expires after 600 s",
     leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
-    leased.Maildir: "a lease of 30 s, 12 or more attempts",
+    leased.Maildir: f"a lease of 30 s, 12 or more attempts, {UNIQUE} until the first starts",
 }
 
 
@@ -246,9 +247,16 @@ def test_a_queue_without_leases_passes_if_it_is_alone(tmp_path):
 @pytest.mark.parametrize("file", ["shipped_sqlite.py", "shipped_postgres.py"])
 def test_a_shipped_queue_keeps_every_guarantee(file):
     with Runner(Path(__file__).parents[3] / "examples" / "queues" / file) as runner:
-        assert runner.guarantees.measured == "a lease of 3 s, a backoff of 1 s, 3 attempts, a job expires after 60 s"
+        assert runner.guarantees.measured == (
+            f"a lease of 3 s, a backoff of 1 s, 3 attempts, a job expires after 60 s, {UNIQUE}"
+        )
         assert runner.guarantees.waived == []
-        assert set(runner.guarantees.untried.values()) == {"there is no extend()"}
+        assert set(runner.guarantees.untried.values()) == {
+            "there is no extend()",
+            "there is no cancel()",
+            "put() offers no delay_s",
+            "no function but ack() ends a job",
+        }
         assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
 
 
@@ -337,7 +345,7 @@ async def nack(r, job): await r.delete(f"lease:{job}")
 @slow
 def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
     with Runner(write_check_file(tmp_path, ON_REDIS)) as runner:
-        assert runner.guarantees.measured == "a lease of 300 s, no backoff, 12 or more attempts"
+        assert runner.guarantees.measured == f"a lease of 300 s, no backoff, 12 or more attempts, {UNIQUE}"
         finding = runner.run(Check("guarantees", "stale-nack")).finding
     assert finding.reproduction is Reproduction.CONFIRMED
     run = python("-c", "\n".join(finding.with_server))

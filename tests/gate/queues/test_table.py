@@ -66,6 +66,11 @@ def test_a_guarantee_is_broken_only_if_the_run_has_reported_that():
         assert row("one-holder", survey(BROKEN), reported) == f"broken: {ONE_HOLDER.sentence}{remark}"
 
 
+def test_a_breach_that_has_not_repeated_is_no_evidence_for_the_guarantee():
+    doubtful = survey(replace(TESTED, unrepeated=[ONE_HOLDER]))
+    assert row("one-holder", doubtful) == "not tried: some calls have broken it, but not when they were repeated"
+
+
 def test_a_row_does_not_contradict_the_measurement():
     assert row("as-stated", survey(lease_s=60, attempts=3)).startswith("kept: ")
     assert row("as-stated", survey(lease_s=50)) == "broken: lease_s is 50, but a lease lasts 60 s (a warning)"

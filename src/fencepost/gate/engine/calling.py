@@ -46,7 +46,9 @@ def real_arguments(call: Call, tickets: Tickets) -> list[object]:
 
 def start_call(target: Target, call: Call, handle: object, tickets: Tickets) -> object:
     """Call the function of an operation. For a coroutine function, the caller must await the result."""
-    return target.function(call.function)(handle, *real_arguments(call, tickets))
+    function = target.function(call.function)
+    values = [handle, *real_arguments(call, tickets)]
+    return function(*function.completed(values, target.conventions.chosen_values(call)))
 
 
 def model_result(target: Target, call: Call, returned: object, tickets: Tickets) -> object:

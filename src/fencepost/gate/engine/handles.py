@@ -15,7 +15,7 @@ from fencepost.gate.engine.calling import Tickets, error_result, model_result, s
 from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
-from fencepost.model.base import Call
+from fencepost.model.base import RESTART, Call
 from fencepost.storage.interception.tracing import current_recording, record, record_error
 
 # How a report names these calls if they hang.
@@ -95,7 +95,7 @@ class LocalHandles:
         opener = self._target.function("open")
         record(Milestone.OPENING)
         with self._running(OPEN_LABEL), self._skipping_sleeps(is_operation=False):
-            handle = opener(self._address())
+            handle = opener(*opener.completed([self._address()], self._target.conventions.chosen_values(RESTART)))
             if opener.is_coroutine:
                 handle = self._loops.resolve(handle)
         record(Milestone.OPENED)

@@ -38,7 +38,7 @@ def make_test(
     atexit.register(runner.close)  # the checks are needed during collection, when no fixture can own the runner
     chosen_seed = random_seed() if seed is None else seed
 
-    @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.part}")
+    @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.detail}")
     def test(check: Check, pytestconfig: pytest.Config) -> None:
         check = replace(check, seed=chosen_seed, effort=effort)
         outcome = CheckOutcome(

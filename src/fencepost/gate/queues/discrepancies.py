@@ -41,7 +41,7 @@ class Discrepancy:
 
 
 def discrepancies(terms: Terms) -> list[Discrepancy]:
-    found = [*_of_life(terms), *_of_lease(terms), *_of_attempts(terms)]
+    found = [*_of_life(terms), *_of_lease(terms), *_of_attempts(terms), *_of_delay(terms)]
     return [each for each in found if each.guarantee not in terms.options.waived]
 
 
@@ -93,6 +93,11 @@ def _of_attempts(terms: Terms) -> Iterator[Discrepancy]:
     elif habits.crash_attempts != stated:
         text = f"attempts is {stated}, but a job whose workers die gets {attempts_text(habits.crash_attempts)}"
         yield Discrepancy(AS_STATED, text, _crashes(habits, stated) if terms.has_nack else None)
+
+
+def _of_delay(terms: Terms) -> Iterator[Discrepancy]:
+    if seconds := terms.habits.long_delay_s:
+        yield Discrepancy(AS_STATED, f"a job is handed out only after about {seconds:g} s")
 
 
 def _crashes(habits: Habits, stated: int) -> Demonstration | None:

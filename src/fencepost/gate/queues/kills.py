@@ -14,7 +14,7 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.queues.breaches import Breaches, collecting_breaches
 from fencepost.gate.queues.judges import judge_of
-from fencepost.gate.queues.situations import QueueExploration, needs_own_handles, scenario_of
+from fencepost.gate.queues.situations import QueueExploration, Start, needs_own_handles, scenario_of
 from fencepost.gate.stats import SCENARIOS, TOTAL
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.kill import KILLS, Kill, note_missing_failpoints
@@ -46,7 +46,7 @@ class QueueKills(Kill):
         starts = self._exploration.starts_of(context.part)
         context.stats[TOTAL] += len(starts)
         with context.session, collecting_breaches(context) as breaches:
-            for situation, call, _ in starts[: math.ceil(SCENARIOS_PER_ROLE * max(1, context.effort))]:
+            for situation, call, _ in _chosen(starts, context.effort):
                 scenario = scenario_of(judge, situation, call)
                 has_snapshot = not needs_own_handles(judge.terms, situation, [call]) and context.reaches(scenario)
                 context.stats[SCENARIOS] += 1
@@ -59,6 +59,12 @@ class QueueKills(Kill):
             self.run_scenario(context, scenario)
         else:
             _kill_after_prefix(context, scenario)
+
+
+def _chosen(starts: Sequence[Start], effort: float) -> list[Start]:
+    count = math.ceil(SCENARIOS_PER_ROLE * max(1, effort))
+    after_a_cancel = [start for start in starts[count:] if any(job.is_cancelled for job in start.situation.jobs)]
+    return [*starts[:count], *after_a_cancel[:1]]
 
 
 def _repeats(context: CheckContext, scenario: Scenario, _violation: Violation) -> bool:

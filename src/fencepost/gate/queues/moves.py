@@ -10,24 +10,39 @@ from typing import NamedTuple
 
 from fencepost.gate.queues.stages import (
     Attempt,
+    Company,
     Phase,
     attempt_of,
+    company_of,
     is_fresh,
     is_limit,
+    is_sketched,
     jobs_in,
     length_of_lease,
     phase_of,
 )
 from fencepost.model.base import WAIT, Call
-from fencepost.model.queues.calls import POLL, Calls, claim, claimed_by, presented_ticket, rounded, seconds_in, wait
-from fencepost.model.queues.habits import UNLIMITED
-from fencepost.model.queues.jobs import Job, Jobs, job_of
+from fencepost.model.queues.calls import (
+    JOB_NAMES,
+    PLAIN_JOB,
+    POLL,
+    Calls,
+    claim,
+    claimed_by,
+    presented_ticket,
+    put,
+    rounded,
+    seconds_in,
+    wait,
+)
+from fencepost.model.queues.guarantees import EQUAL_JOBS, STALE_REJECT
+from fencepost.model.queues.habits import UNLIMITED, Effect
+from fencepost.model.queues.jobs import Job, Jobs, is_timely, job_of
 from fencepost.model.queues.judge import State, free_workers
-from fencepost.model.queues.outcomes import Effect
-from fencepost.model.queues.roles import ROLES, Role, roles_of
+from fencepost.model.queues.roles import CANCEL, NACK, ROLES, Role, Takes, roles_of
 from fencepost.model.queues.terms import TIMED_CLAIMS, Terms
 
-NEARLY_SHARE = 0.9  # of a stated lease
+NEARLY_SHARE = 0.9  # of a stated lease, or of a delay
 MAX_HEARTBEATS = 64
 
 
@@ -37,6 +52,8 @@ class Move(NamedTuple):
     calls: Calls
     leads_on: bool = True
     """Whether the search goes on from the state after the move."""
+    company: Company | None = None
+    """The company into which the move leads, if that is another one."""
 
 
 def moves_from(terms: Terms, states: Collection[State]) -> list[Move]:
@@ -52,26 +69,44 @@ def calls_with_work(terms: Terms, states: Collection[State]) -> dict[Hashable, C
     """Return the calls of all roles by their kind. Of the stale tickets of a job, they have only one."""
     jobs = jobs_in(states)
     calls: dict[Hashable, Call] = {}
-    for role in roles_of(terms):
+    for role in roles_of(terms.habits).values():
         for call in role.work(role, jobs, next(free_workers(states))):
             job = job_of(jobs, presented_ticket(call))
-            calls.setdefault((role.name, job and (job.name, job.holder == presented_ticket(call))), call)
+            about = (job.number, job.holder == presented_ticket(call)) if job else call.arguments
+            calls.setdefault((role.name, about), call)
     return calls
 
 
-def ending(terms: Terms, states: Collection[State]) -> Calls:
-    """Return the calls that show whether the live leases are intact. A backoff may hide that from a claim alone.
+def equal_put(terms: Terms, jobs: Jobs) -> Call | None:
+    """Return a second put of the only job, if that is to be tried.
 
-    The holders then die instead of finishing their jobs, if they can, so that the drain must find those, too.
+    A check file often uses the name of a job as its id, so that an old ticket would fit the new job through no fault of
+    the queue. Equal jobs therefore meet no late tickets.
     """
-    held = [job for job in jobs_in(states) if job.is_held]
-    if not held:
-        return ()
+    if len(jobs) != 1 or EQUAL_JOBS in terms.options.waived:
+        return None
+    (job,) = jobs
+    return None if job.is_repeated or job.is_cancelled or job.stale_tickets or job.late else put(job.name)
+
+
+def ending(terms: Terms, states: Collection[State]) -> Calls:
+    """Return the calls that show whether the delays and the live leases are intact.
+
+    A backoff may hide a broken lease from a claim alone, so each holder presents its ticket, too. It then dies instead
+    of finishing its job, if it can, so that the drain must find that.
+    """
+    jobs = jobs_in(states)
+    workers = free_workers(states)
     calls = []
+    if any(job.delay_s for job in jobs):
+        calls += [*terms.habits.sweeps, *(claim(next(workers)) for job in jobs if not (job.is_held or job.is_done))]
+    held = [job for job in jobs if job.is_held]
+    if not held:
+        return tuple(calls)
     if all(is_fresh(terms, job) for job in held):
         calls.append(terms.short_wait(min(length_of_lease(terms, job) for job in held)))
-    calls += [*terms.habits.sweeps, claim(next(free_workers(states)))]
-    refusing = [role for role in roles_of(terms) if role.name in terms.habits.refusing]
+    calls += [*terms.habits.sweeps, claim(next(workers))]
+    refusing = [ROLES[name] for name in terms.habits.roles if name in terms.habits.refusing]
     if refusing:
         gentlest = min(refusing, key=lambda role: (role.effect is Effect.FINISHES, role.effect is Effect.RELEASES))
         calls += [gentlest(job.holder) for job in held]
@@ -87,6 +122,9 @@ class _Mover:
         self._free = next(free_workers(states))
 
     def moves(self) -> Iterator[Move]:
+        if is_sketched(self._jobs):
+            yield from self._through_the_phases()
+            return
         # A waiver of the fence excuses much of what follows a late ticket, so only that job's next claim is of use.
         is_after_late_ticket = any(job.fences for job in self._jobs)
         for job in self._jobs:
@@ -101,14 +139,39 @@ class _Mover:
                 yield from self._heartbeats(job)
                 if len(self._jobs) == 1:
                     yield from self._during_one_lease(job)
+        yield from self._unusual_puts()
+
+    def _unusual_puts(self) -> Iterator[Move]:
+        if not self._jobs and self._habits.refuses_unknown_jobs:
+            yield Move("cancel too early", (CANCEL(JOB_NAMES[0]), put(JOB_NAMES[0])), leads_on=False)
+        if again := equal_put(self._terms, self._jobs):
+            yield Move("equal put", (again,), company=Company.EQUAL)
+        has_room = len(self._jobs) < len(JOB_NAMES) and not any(job.fences for job in self._jobs)
+        if has_room and self._habits.after_plain_put is not None:
+            yield Move("plain put", (put(PLAIN_JOB),), company=Company.PLAIN)
+
+    def _through_the_phases(self) -> Iterator[Move]:
+        for job in self._jobs:
+            if job.way_back and not job.is_done:
+                yield Move(("all the way back", job.number), claimed_by(self._free, job.way_back))
+        roles = roles_of(self._habits)
+        for kind, call in calls_with_work(self._terms, self._states).items():
+            ticket = presented_ticket(call)
+            if roles[call.function].takes is Takes.NOTHING or (ticket and is_timely(self._jobs, ticket)):
+                yield Move(kind, (call,))
+        if company_of(self._jobs) is Company.PLAIN:
+            yield Move("put", (put(JOB_NAMES[1]),))
 
     def _passing_time(self, job: Job, *, is_after_late_ticket: bool) -> Iterator[Move]:
         terms = self._terms
         phase = phase_of(terms, job)
         if is_fresh(terms, job) and not is_after_late_ticket:
             yield Move("short wait", (terms.short_wait(length_of_lease(terms, job)),))
-        if phase in (Phase.DEAD, Phase.DONE):
+        if phase in (Phase.DEAD, Phase.DONE, Phase.CANCELLED):
             return
+        if job.delay_s and job.is_new:
+            nearly = wait(rounded(NEARLY_SHARE * terms.values.delay_of(job.name)))
+            yield Move(("nearly the delay", job.name), (nearly,), leads_on=False)
         if not job.way_back:
             if job.is_held or not job.claims:
                 yield Move("long wait", (wait(self._habits.long_s),))
@@ -137,9 +200,8 @@ class _Mover:
             calls = [call for ticket in workers for call in claimed_by(ticket, (*recipe, claim(ticket)))]
             yield Move(("crash to the last", job.name), tuple(calls), leads_on=is_limited)
         if habits.after_nack is not None and is_limit(terms, terms.failure_limit) and job.holder:
-            for role in self._roles_that(Effect.RELEASES):
-                failure = (role(job.holder), *claimed_by(job.holder, habits.after_nack), claim(job.holder))
-                yield Move((role.name, "to the last", job.name), failure * (terms.failure_limit - job.claims))
+            failure = (NACK(job.holder), *claimed_by(job.holder, habits.after_nack), claim(job.holder))
+            yield Move(("fail to the last", job.name), failure * (terms.failure_limit - job.claims))
 
     def _heartbeats(self, job: Job) -> Iterator[Move]:
         """Extend one ticket for longer than a lease. Its own job must stay, and that of a dead worker come back."""
@@ -149,7 +211,7 @@ class _Mover:
         pause = self._terms.short_wait(self._terms.extension_s)
         count = math.ceil(seconds_in(until_back[:1]) / seconds_in([pause]))
         looks = claimed_by(self._free, until_back[1:])
-        for role in self._roles_that(Effect.KEEPS) if count <= MAX_HEARTBEATS else ():
+        for role in self._roles_that(Effect.RENEWS) if count <= MAX_HEARTBEATS else ():
             for ticket in job.tickets:
                 is_anyone_dead = len(self._jobs) > 1 or ticket != job.holder
                 calls = (role(ticket), *(pause, role(ticket)) * count, *(looks if is_anyone_dead else ()))
@@ -168,7 +230,9 @@ class _Mover:
         # A client repeats a call whose response was lost, or releases its job in a ``finally`` block.
         for first in self._roles_that(Effect.FINISHES, Effect.RELEASES):
             for second in self._roles_that(*Effect):
-                yield Move((first.name, second.name), (first(job.holder), second(job.holder)), leads_on=False)
+                # Who gives a job up, and then gives it back, asks for the retry of a dead letter.
+                if not (first.fence == STALE_REJECT and second.effect is Effect.RELEASES):
+                    yield Move((first.name, second.name), (first(job.holder), second(job.holder)), leads_on=False)
 
     def _roles_that(self, *effects: Effect) -> list[Role]:
-        return [ROLES[name] for name in self._habits.roles if ROLES[name].effect in effects]
+        return [role for role in roles_of(self._habits).values() if role.effect in effects]

@@ -7,6 +7,7 @@ goes, and what remains of that goes to more preemptions.
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from enum import IntEnum, auto
 from functools import partial
 
 from fencepost.gate.engine.clients import SECOND_CLIENT
@@ -14,6 +15,7 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.queues.breaches import Breaches, collecting_breaches
 from fencepost.gate.queues.judges import judge_of
+from fencepost.gate.queues.moves import equal_put
 from fencepost.gate.queues.situations import (
     QueueExploration,
     Situation,
@@ -37,16 +39,18 @@ from fencepost.gate.violations.timeline import FaultEvent, operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call, Raised, Ticket
 from fencepost.model.queues.calls import JOB_NAMES, POLL, Calls, claim, presented_ticket
-from fencepost.model.queues.guarantees import HOLDER_ACCEPTED, ONE_HOLDER
+from fencepost.model.queues.guarantees import EQUAL_JOBS, HOLDER_ACCEPTED, ONE_HOLDER
+from fencepost.model.queues.habits import Effect
+from fencepost.model.queues.jobs import is_timely
 from fencepost.model.queues.judge import QueueJudge
-from fencepost.model.queues.outcomes import Effect
-from fencepost.model.queues.roles import ACK, CLAIM, PUT, ROLES, SWEEP
+from fencepost.model.queues.roles import ACK, CLAIM, PUT, SWEEP, roles_of
 from fencepost.model.queues.terms import Terms
 from fencepost.schedules.executions import Inconclusive
 from fencepost.schedules.search import Search
 
 SCHEDULES_PER_ROLE = 100
-"""At an effort of 1, a check begins no further race after this many."""
+"""At an effort of 1, a check begins no further race after this many. It grows with more than ``USUAL_ROLES``."""
+USUAL_ROLES = 6
 SHORT_RIVAL = 2  # as in a sweep and a claim
 RACES_LEFT = Stat(
     "races left",
@@ -57,6 +61,21 @@ RACES_LEFT = Stat(
 
 ONE_PREEMPTION = Limits(interleave.SCHEDULES_PER_RACE, preemptions=1, reduced=interleave.REDUCED_AT_FIRST)
 TWO_PREEMPTIONS = Limits(interleave.SCHEDULES_PER_SEQUENCE, preemptions=2, reduced=interleave.REDUCED_IN_DEPTH)
+
+
+class _Rank(IntEnum):
+    """How likely a race is to show a bug for its time. A long rival can take a third of the budget."""
+
+    SHORT_RIVAL = auto()
+    LONG_RIVAL = auto()
+    BYSTANDER = auto()
+    EQUAL_PUT = auto()
+    # The same in a situation whose features other situations have, too.
+    MINOR_SHORT_RIVAL = auto()
+    MINOR_LONG_RIVAL = auto()
+    MINOR_BYSTANDER = auto()
+    STALLED_PUT = auto()
+    """A producer that stalls for a whole lease seldom matters to the job whose lease that is."""
 
 
 class QueueRaces(Technique):
@@ -92,16 +111,34 @@ class QueueRaces(Technique):
 
 
 def _in_order(judge: QueueJudge, starts: Sequence[Start]) -> list[Race]:
-    """Return all races. A long rival can take a third of the budget, so short ones go first, unless they add little."""
+    """Return all races, the likeliest first."""
+    terms = judge.terms
     ranks = {}
     for start in starts:
-        is_minor = not start.is_essential and len(start.situation.jobs) > 1
-        for race in _races(judge, start, _competitors(start.situation, start.call)):
-            is_long = race.lets_time_pass or len(race.rivals[0]) > SHORT_RIVAL
-            ranks[race] = (is_minor or (is_long and not start.is_essential), is_long, False)
-        for race in _races(judge, start, _bystanders(start.situation, start.call, judge.terms)):
-            ranks.setdefault(race, (not start.is_essential, True, True))
+        situation, call, _ = start
+        for race in _races(judge, start, _competitors(situation, call, terms)):
+            ranks[race] = _rank_of_competition(start, race)
+        for race in _races(judge, start, _bystanders(situation, call, terms)):
+            ranks.setdefault(race, _rank_of_bystander(start, terms))
+        for race in _races(judge, start, _equal_puts(situation, call, terms)):
+            ranks[race] = _Rank.SHORT_RIVAL if terms.habits.drops_equal_jobs else _Rank.EQUAL_PUT
+    for race in ranks:
+        if race.scenario.call.function == PUT.name and race.scenario.prefix and race.lets_time_pass:
+            ranks[race] = _Rank.STALLED_PUT
     return sorted(ranks, key=ranks.__getitem__)
+
+
+def _rank_of_competition(start: Start, race: Race) -> _Rank:
+    if race.lets_time_pass or len(race.rivals[0]) > SHORT_RIVAL:
+        return _Rank.LONG_RIVAL if start.is_essential else _Rank.MINOR_LONG_RIVAL
+    return _Rank.SHORT_RIVAL if start.is_essential or len(start.situation.jobs) <= 1 else _Rank.MINOR_SHORT_RIVAL
+
+
+def _rank_of_bystander(start: Start, terms: Terms) -> _Rank:
+    is_first_put = start.call.function == PUT.name and not start.situation.jobs
+    if is_first_put and terms.values.delay_of(JOB_NAMES[0]):  # a claim may come before the delay is written
+        return _Rank.SHORT_RIVAL
+    return _Rank.BYSTANDER if start.is_essential else _Rank.MINOR_BYSTANDER
 
 
 def _explore(context: CheckContext, breaches: Breaches, races: Sequence[Race], explorer: Explorer) -> None:
@@ -113,7 +150,8 @@ def _explore(context: CheckContext, breaches: Breaches, races: Sequence[Race], e
         if breaches.trusts_snapshots and not breaches.found:
             explorer.deepen(TWO_PREEMPTIONS, until=budget / 2)  # one such race can take half of the budget
 
-    budget = interleave.budget(context, SCHEDULES_PER_ROLE)
+    roles = max(USUAL_ROLES, len(judge_of(context.target).roles))
+    budget = interleave.budget(context, SCHEDULES_PER_ROLE * roles // USUAL_ROLES)
     repeats = partial(_repeats, context, races)
     begun = 0
     while begun < len(races) and explorer.spent < budget:
@@ -141,22 +179,22 @@ def _repeats(context: CheckContext, races: Sequence[Race], violation: Violation)
     return False
 
 
-def _competitors(situation: Situation, call: Call) -> Iterator[Calls]:
+def _competitors(situation: Situation, call: Call, terms: Terms) -> Iterator[Calls]:
     """Yield the rivals that want the same job. A pair of calls is left to the check of the earlier one."""
     if situation.takeover:
         yield situation.takeover
     for other in situation.calls[situation.calls.index(call) :]:
         if other.function != PUT.name:
-            if (other,) != situation.takeover and not _is_same_thread(call, other):
+            if (other,) != situation.takeover and not _is_same_thread(call, other, terms):
                 yield (other,)
         elif not situation.jobs:
             yield (PUT(JOB_NAMES[1]),)
 
 
-def _is_same_thread(call: Call, other: Call) -> bool:
+def _is_same_thread(call: Call, other: Call, terms: Terms) -> bool:
     """Return whether one thread makes both calls. A heartbeat has a thread of its own."""
     has_same_ticket = presented_ticket(call) is not None and call.arguments == other.arguments
-    heartbeats = [ROLES[each.function].effect is Effect.KEEPS for each in (call, other)]
+    heartbeats = [roles_of(terms.habits)[each.function].effect is Effect.RENEWS for each in (call, other)]
     return has_same_ticket and heartbeats[0] == heartbeats[1]
 
 
@@ -172,6 +210,18 @@ def _bystanders(situation: Situation, call: Call, terms: Terms) -> Iterator[Call
         yield (PUT(JOB_NAMES[1]),)
 
 
+def _equal_puts(situation: Situation, call: Call, terms: Terms) -> Iterator[Calls]:
+    """Yield the rivals that put the job of a call again. See ``equal_put`` for why they meet no late ticket."""
+    if call.function == PUT.name and not situation.jobs and EQUAL_JOBS not in terms.options.waived:
+        yield (call,)
+        if situation.takeover:
+            yield call, *situation.takeover
+    ticket = presented_ticket(call)
+    is_suitable = is_timely(situation.jobs, ticket) if ticket else not call.arguments
+    if is_suitable and (again := equal_put(terms, situation.jobs)):
+        yield (again,)
+
+
 def _races(judge: QueueJudge, start: Start, rivals: Iterable[Calls]) -> Iterator[Race]:
     """Give each rival tickets of its own. A ticket that it presents is that of its last claim, if it has made one."""
     situation, call, _ = start
@@ -183,9 +233,7 @@ def _races(judge: QueueJudge, start: Start, rivals: Iterable[Calls]) -> Iterator
             each._replace(arguments=tuple(own.get(value, value) for value in each.arguments)) for each in calls
         )
         race = Race(scenario, (calls,), keeps_handles=needs_own_handles(judge.terms, situation, [call, *calls]))
-        # A producer that stalls for a whole lease has nothing to do with the job whose lease that is.
-        is_stalled_put = call.function == PUT.name and situation.jobs and race.lets_time_pass
-        if _is_possible(judge.terms, situation, [call, *calls]) and not is_stalled_put:
+        if _is_possible(judge.terms, situation, [call, *calls]):
             yield race
 
 

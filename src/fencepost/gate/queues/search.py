@@ -9,6 +9,9 @@ The order is that of a width-based planner: a move goes ahead if it is the first
 such as a first job that is dead, and next if it is the first to meet a pair of phases. So what a budget cuts off is
 mostly combinations of what has been tried.
 
+Two distinct jobs come first. Each other *company*, such as two equal jobs, follows with a smaller budget of its own. So
+it takes nothing away from them, and is not blamed for a bug that they show, too.
+
 A breach is shrunk at once. Its trigger then excuses it, and the same sequence is made again, since it may break more.
 
 Invariants:
@@ -20,32 +23,34 @@ Invariants:
 from collections import Counter, deque
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field, replace
+from enum import IntEnum, auto
 from functools import partial
 from typing import NamedTuple
 
 from fencepost.gate.engine.probes import AdaptiveProbes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.queues.causes import steps_of
-from fencepost.gate.queues.judges import judge_of
+from fencepost.gate.queues.causes import Step, steps_of
+from fencepost.gate.queues.judges import judge_of, judged_by
 from fencepost.gate.queues.moves import Move, ending, moves_from
 from fencepost.gate.queues.sequences import Reached, before_the_drain, calls_of, make, quickly
 from fencepost.gate.queues.shrinking import REPETITIONS, repeated, shortest
-from fencepost.gate.queues.stages import Phase, features_of, jobs_in, key_of, outline_of
+from fencepost.gate.queues.stages import Company, Phase, company_of, features_of, jobs_in, key_of, outline_of
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
 from fencepost.model.history import Operation
 from fencepost.model.linearizability import final_states
-from fencepost.model.queues.calls import Calls
-from fencepost.model.queues.guarantees import FENCED
+from fencepost.model.queues.calls import JOB_NAMES, Calls, put
+from fencepost.model.queues.guarantees import EQUAL_JOBS, FENCED
 from fencepost.model.queues.judge import QueueJudge
-from fencepost.model.queues.triggers import KnownBreach, event_of
+from fencepost.model.queues.triggers import LATE, KnownBreach, event_of
 
 WORK_ON_FILES = 50_000
 WORK_ON_A_SERVER = 4_000
 EVENTS_PER_CALL = 5  # a call with more statements, or file operations, counts as more work
 MIN_SEQUENCES = 120  # at any effort; fewer would not reach the situations for races and kills
+SHARES = {Company.DISTINCT: 1, Company.PLAIN: 0.5, Company.EQUAL: 0.25}  # of these budgets
 MAX_TRIGGERS = 6  # a guarantee that fails in more ways is excused in any history, since each costs a shrinking
 
 
@@ -70,6 +75,8 @@ class Findings:
     known: tuple[KnownBreach, ...] = ()
     sequences: int = 0
     moves_left: int = 0
+    unrepeated: list[Guarantee] = field(default_factory=list)
+    """The guarantees that a sequence has broken, but not when it was repeated."""
     tested: Counter[str] = field(default_factory=Counter)
 
 
@@ -78,47 +85,86 @@ class _Edge(NamedTuple):
     move: Move
 
 
+class _Rank(IntEnum):
+    """Why a move is worth making. The lowest goes first."""
+
+    NEW_FEATURE = auto()
+    NEW_OUTLINE = auto()
+    ONE_JOB = auto()
+    TWO_JOBS = auto()
+
+
+class _Frontier:
+    """The moves that are still to be made in one company."""
+
+    def __init__(self) -> None:
+        self._edges: dict[_Rank, deque[_Edge]] = {rank: deque() for rank in _Rank}
+        self._met: set[tuple[Hashable, Hashable]] = set()
+        """Each kind of move with each feature and each outline that it is to meet."""
+
+    def __len__(self) -> int:
+        return sum(map(len, self._edges.values()))
+
+    def add(self, edge: _Edge, features: set[Hashable], outline: tuple[Phase, ...]) -> None:
+        kind = edge.move.kind
+        if any((kind, feature) not in self._met for feature in features):
+            rank = _Rank.NEW_FEATURE
+        elif (kind, outline) not in self._met:
+            rank = _Rank.NEW_OUTLINE
+        else:
+            rank = _Rank.ONE_JOB if len(outline) == 1 else _Rank.TWO_JOBS
+        self._edges[rank].append(edge)
+        self._met.update((kind, each) for each in (*features, outline))
+
+    def pop(self) -> _Edge:
+        return next(filter(None, self._edges.values())).popleft()
+
+
 def search(session: Session, effort: float) -> Findings:
     """Search the queue of a session, which must have been entered. This replaces the judge of its target."""
     work = WORK_ON_FILES if session.storage.kind is None else WORK_ON_A_SERVER
-    return _Search(session, budget=work * effort).run()
+    return _Search(session).run(budget=work * effort)
 
 
 class _Search:
-    def __init__(self, session: Session, budget: float) -> None:
+    def __init__(self, session: Session) -> None:
         self._session = session
         self._terms = judge_of(session.target).terms
-        self._work_left = budget
+        self._work = 0.0
         self._findings = Findings()
         self._keys: set[Hashable] = set()
-        self._met: set[tuple[Hashable, Hashable]] = set()
-        """Each kind of move with each feature and each outline that it is to meet."""
         self._causes: set[tuple[Guarantee, str]] = set()
-        self._frontiers: list[deque[_Edge]] = [deque() for _ in range(4)]
-        """The moves that meet a new feature, those that meet a new outline, the others on one job, and those on two."""
+        self._frontiers = {company: _Frontier() for company in SHARES}
 
     @property
     def _judge(self) -> QueueJudge:
         return judge_of(self._session.target)
 
-    def run(self) -> Findings:
+    def run(self, budget: float) -> Findings:
         self._expand(Reached((), [self._judge.empty]))
-        while (self._work_left > 0 or self._session.trials < MIN_SEQUENCES) and any(self._frontiers):
-            edge = next(filter(None, self._frontiers)).popleft()
-            reached = self._follow((*edge.start.calls, *edge.move.calls))
-            if reached and edge.move.leads_on:
-                self._expand(reached)
+        for company, share in SHARES.items():
+            self._work_off(self._frontiers[company], share * budget, share * MIN_SEQUENCES)
         return replace(
             self._findings,
             known=self._judge.known,
             sequences=self._session.trials,
-            moves_left=sum(map(len, self._frontiers)),
+            moves_left=sum(map(len, self._frontiers.values())),
             tested=self._session.tested,
         )
 
+    def _work_off(self, frontier: _Frontier, budget: float, min_sequences: float) -> None:
+        max_work = self._work + budget
+        min_trials = self._session.trials + min_sequences
+        while frontier and (self._work < max_work or self._session.trials < min_trials):
+            edge = frontier.pop()
+            reached = self._follow((*edge.start.calls, *edge.move.calls))
+            if reached and edge.move.leads_on:
+                self._expand(reached)
+
     def _expand(self, reached: Reached) -> None:
         jobs = jobs_in(reached.states)
-        key = key_of(self._terms, jobs)
+        company = company_of(jobs)
+        key = (company, key_of(self._terms, jobs))
         is_late_among_two = len(jobs) > 1 and any(job.fences for job in jobs)  # their key does not show that
         if key in self._keys or is_late_among_two:
             return
@@ -127,13 +173,7 @@ class _Search:
         features = features_of(self._terms, jobs)
         outline = outline_of(self._terms, jobs)
         for move in moves_from(self._terms, reached.states):
-            self._frontiers[self._rank(move, features, outline)].append(_Edge(reached, move))
-            self._met.update((move.kind, each) for each in (*features, outline))
-
-    def _rank(self, move: Move, features: set[Hashable], outline: tuple[Phase, ...]) -> int:
-        if any((move.kind, feature) not in self._met for feature in features):
-            return 0
-        return 1 + len(outline) if (move.kind, outline) in self._met else 1
+            self._frontiers[move.company or company].add(_Edge(reached, move), features, outline)
 
     def _follow(self, calls: Calls) -> Reached | None:
         """Make a sequence, and return where it has led before its ending. None if it fails only now and then."""
@@ -143,12 +183,14 @@ class _Search:
             except Violation as suspicion:
                 if suspicion.guarantee is None:
                     raise
+                suspected = suspicion.guarantee
                 violation = repeated(self._session, calls_of(before_the_drain(suspicion)), REPETITIONS)
             if violation:
                 self._learn(shortest(self._session, violation))
             elif self._session.reuse.is_allowed:
                 self._session.reuse.forbid()
             else:
+                self._findings.unrepeated.append(suspected)
                 return None
 
     def _make(self, calls: Calls) -> Reached:
@@ -158,7 +200,7 @@ class _Search:
         drain = replace(self._judge.inquiry(trial.states), early_pauses=())  # the ending has looked at the leases
         trial.probes = AdaptiveProbes(inquiry=drain)
         trial.check_final_state()
-        self._work_left -= sum(map(_work_of, operations_in(trial.steps)))
+        self._work += sum(map(_work_of, operations_in(trial.steps)))
         return reached
 
     def _learn(self, violation: Violation) -> None:
@@ -168,17 +210,38 @@ class _Search:
         if guarantee is None:
             raise violation
         body = before_the_drain(violation)
+        is_known_bug = False
+        if guarantee == EQUAL_JOBS:  # only if distinct jobs do not show the bug, too
+            distinct = _with_distinct_jobs(calls_of(body))
+            if general := repeated(self._session, distinct):
+                self._learn(shortest(self._session, general))
+                return
+            with judged_by(self._session.target, QueueJudge(self._terms)):
+                is_known_bug = repeated(self._session, distinct) is not None
+
         earlier = [operation for operation in body if operation is not violation.operations[-1]]
+        unfenced = _unfenced_role(guarantee, steps_of(judge, body))
         roles = [step.role.name for step in steps_of(judge, earlier)]
-        cause = (guarantee, "" if guarantee in FENCED else "".join(roles[-1:]))
-        if cause not in self._causes:
+        cause = (guarantee, unfenced or "".join(roles[-1:]))
+        if cause not in self._causes and not is_known_bug:
             self._causes.add(cause)
             self._findings.witnesses.append(Witness(guarantee, calls_of(body), judge.known))
 
-        # The judge itself ties a breach of the fence to a late ticket.
-        is_general = guarantee in FENCED or sum(each.guarantee == guarantee for each in judge.known) >= MAX_TRIGGERS
-        breach = KnownBreach(guarantee, () if is_general else _trigger_in(judge, earlier))
-        self._session.target.model = replace(judge, known=(*judge.known, breach))
+        trigger = (LATE + unfenced,) if unfenced else _trigger_in(judge, earlier)
+        if sum(each.guarantee == guarantee for each in judge.known) >= MAX_TRIGGERS:
+            trigger = ()
+        self._session.target.model = replace(judge, known=(*judge.known, KnownBreach(guarantee, trigger)))
+
+
+def _with_distinct_jobs(calls: Calls) -> Calls:
+    first, second = map(put, JOB_NAMES)
+    return tuple(second if call == first and first in calls[:index] else call for index, call in enumerate(calls))
+
+
+def _unfenced_role(guarantee: Guarantee, steps: Sequence[Step]) -> str:
+    """Return the role whose late call has broken a fence. Whatever else that call can do has the same cause."""
+    late = [step.role.name for step in steps if step.is_late and step.role.fence == guarantee]
+    return late[-1] if late and guarantee in FENCED else ""
 
 
 def _work_of(operation: Operation) -> float:

@@ -11,7 +11,7 @@ from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, disc
 from fencepost.gate.queues.search import Findings, Witness, search
 from fencepost.gate.queues.shrinking import REPETITIONS, for_report, repeated
 from fencepost.gate.queues.survey import Survey
-from fencepost.gate.queues.table import why_impossible, why_not_tried
+from fencepost.gate.queues.table import UNREPEATED, broken_in, tested_in, unrepeated_in, why_impossible, why_not_tried
 from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
@@ -25,6 +25,7 @@ from fencepost.model.queues.judge import QueueJudge
 SEQUENCES = Stat("stories", plural="call sequences", singular="call sequence")
 STATES = Stat("states", is_trial=False)
 MOVES_LEFT = Stat("moves left", plural="moves left to a higher effort", is_trial=False)
+SEARCH = "search"
 KEPT = Stat("guarantees kept", singular="guarantee kept")
 
 
@@ -48,8 +49,8 @@ class Sequential(Technique):
         self._shown = {each.demonstration.part: each for each in discrepancies(self._terms) if each.demonstration}
 
     def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
-        terms = self._terms
-        checked = [each for each in GUARANTEES if each not in terms.options.waived and not why_impossible(each, terms)]
+        checked = [each for each in GUARANTEES if each not in self._terms.options.waived]
+        checked = [each for each in checked if not why_impossible(each, self._survey)]
         return list(dict.fromkeys([*(each.name for each in checked), *self._witnesses, *self._shown]))
 
     def run(self, context: CheckContext) -> None:
@@ -57,17 +58,17 @@ class Sequential(Technique):
         if findings is None:
             self._repeat_unfinished(context)
             return
-        if context.part == GUARANTEES[0].name:  # the report adds up all parts
-            context.stats.update({SEQUENCES: findings.sequences, STATES: len(findings.paths)})
-            context.stats[MOVES_LEFT] = findings.moves_left
+        if context.part == GUARANTEES[0].name and not self._survey.value:  # the report adds up all parts
+            _count(context, findings)
         if witness := self._witnesses.get(context.part):
             violation = _breach(context, QueueJudge(self._terms, witness.known), witness.calls)
             raise violation or Unsupported("some calls have broken this guarantee, but not when they were repeated")
         if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
             self._demonstrate(context, findings, discrepancy, discrepancy.demonstration)
             return
-        self._require_evidence(BY_NAME[context.part], findings)
-        context.stats[KEPT] += 1
+        self._require_evidence(BY_NAME[context.part])
+        if context.part not in broken_in(self._survey):  # as with another value
+            context.stats[KEPT] += 1
 
     def _demonstrate(
         self, context: CheckContext, findings: Findings, discrepancy: Discrepancy, demonstration: Demonstration
@@ -83,9 +84,11 @@ class Sequential(Technique):
         named = [each for each in violation.operations if each.call.function == str(demonstration.culprit)]
         raise replace(violation, guarantee=guarantee, culprit=named[-1] if named else violation.culprit, notes=())
 
-    def _require_evidence(self, guarantee: Guarantee, findings: Findings) -> None:
+    def _require_evidence(self, guarantee: Guarantee) -> None:
         """Skip a guarantee that no sequence could break. That limits the verdict if the user must be relying on it."""
-        if not findings.tested[guarantee.name]:
+        if guarantee.name in unrepeated_in(self._survey):
+            raise Unsupported(UNREPEATED)
+        if not tested_in(self._survey)[guarantee.name]:
             is_relied_on = guarantee == NO_JOB_LOST or guarantee in self._terms.options.required
             raise (Unsupported if is_relied_on else NotApplicable)(why_not_tried(guarantee, self._survey))
 
@@ -93,9 +96,38 @@ class Sequential(Technique):
         """A call has hung, or has ended the process. Let that happen again, in a check that can report it."""
         if context.part != NO_EXCEPTIONS.name:
             raise Unsupported(f"a call did not return, as {self.name}[{NO_EXCEPTIONS.name}] shows")
-        with context.session as session:
-            search(session, context.effort)
-        raise ConfigError("a call did not return while the file was loading, but that did not happen again")
+        _search_again(context)
+
+
+class SequentialWithValue(Sequential):
+    """Reports only what the usual values have not shown. Their checks count the evidence of all searches."""
+
+    def __init__(self, survey: Survey, usual: Survey) -> None:
+        super().__init__(survey)
+        shown = [each.text for each in discrepancies(usual.terms)]
+        self._shown = {part: each for part, each in self._shown.items() if each.text not in shown}
+
+    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
+        return [SEARCH, *self._witnesses, *self._shown]
+
+    def run(self, context: CheckContext) -> None:
+        findings = self._survey.findings
+        if findings is None:
+            _search_again(context)
+        elif context.part == SEARCH:
+            _count(context, findings)
+        else:
+            super().run(context)
+
+
+def _count(context: CheckContext, findings: Findings) -> None:
+    context.stats.update({SEQUENCES: findings.sequences, STATES: len(findings.paths), MOVES_LEFT: findings.moves_left})
+
+
+def _search_again(context: CheckContext) -> None:
+    with context.session as session:
+        search(session, context.effort)
+    raise ConfigError("a call did not return while the file was loading, but that did not happen again")
 
 
 def _by_part(witnesses: Sequence[Witness]) -> dict[str, Witness]:

@@ -13,7 +13,7 @@ from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.queues.moves import calls_with_work
 from fencepost.gate.queues.sequences import Reached
-from fencepost.gate.queues.stages import Attempt, Phase, attempt_of, jobs_in, phase_of, stage_of
+from fencepost.gate.queues.stages import Attempt, Company, Phase, attempt_of, company_of, jobs_in, phase_of, stage_of
 from fencepost.gate.target.target import Target
 from fencepost.model.base import RESTART, Call, Ticket
 from fencepost.model.explore import Scenario
@@ -55,7 +55,7 @@ class Start(NamedTuple):
 
 
 def roles_by_priority(terms: Terms) -> list[Role]:
-    return sorted(roles_of(terms), key=lambda role: _BY_PRIORITY.index(role.takes))
+    return sorted(roles_of(terms.habits).values(), key=lambda role: _BY_PRIORITY.index(role.takes))
 
 
 def scenario_of(judge: QueueJudge, situation: Situation, call: Call) -> Scenario:
@@ -139,12 +139,14 @@ class QueueExploration(Exploration):
 
 def _outline(terms: Terms, jobs: Jobs) -> Hashable | None:
     """Return what tells one situation from another, or None for a state that makes none."""
-    if any(job.fences or job.extension_s for job in jobs):
+    if any(job.fences or job.extension_s for job in jobs) or company_of(jobs) is not Company.DISTINCT:
         return None
     if len(jobs) == 1:
         (job,) = jobs
         stage = stage_of(terms, job)
-        return None if stage.phase is Phase.DONE else (stage, job.way_back, job.holder is None, job.claims > 0)
+        if job.is_done:  # only the worker of a cancelled job may still bring it back
+            return stage if stage.phase is Phase.CANCELLED and job.tickets else None
+        return stage, job.way_back, job.holder is None, job.claims > 0
     phases = frozenset(phase_of(terms, job) for job in jobs)
     return phases if phases <= _PHASES_OF_PAIRS else None
 
@@ -165,7 +167,7 @@ def _features(terms: Terms, situation: Situation, call: Call) -> set[Hashable]:
     features: set[Hashable] = {len(jobs)}
     for job in jobs:
         phase = phase_of(terms, job)
-        features.add(Phase.EXPIRED if job.holder and phase is not Phase.HELD else phase)
+        features.add(Phase.EXPIRED if job.holder and not (job.is_held or job.is_done) else phase)
         features.add(attempt_of(terms, job) is Attempt.LAST and "last attempt")
         features.add(not (job.holder or job.is_held) and job.failures > 0 and "given back")
         features.add(presented_ticket(call) in job.stale_tickets and "stale ticket")

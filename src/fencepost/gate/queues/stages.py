@@ -8,6 +8,7 @@ from collections.abc import Collection, Hashable
 from enum import Enum, auto
 from typing import NamedTuple
 
+from fencepost.model.queues.calls import PLAIN_JOB
 from fencepost.model.queues.habits import UNLIMITED
 from fencepost.model.queues.jobs import Job, Jobs
 from fencepost.model.queues.judge import State
@@ -24,6 +25,16 @@ class Phase(Enum):
     DEAD = auto()
     """It has used up its attempts."""
     DONE = auto()
+    CANCELLED = auto()
+
+
+class Company(Enum):
+    """What two jobs are to each other."""
+
+    DISTINCT = auto()
+    EQUAL = auto()
+    PLAIN = auto()
+    """One has the usual values, while the other has the chosen one."""
 
 
 class Attempt(Enum):
@@ -39,6 +50,7 @@ class Stage(NamedTuple):
     phase: Phase
     is_last: bool
     has_stale_ticket: bool
+    is_delayed: bool
 
 
 class Detail(NamedTuple):
@@ -55,10 +67,25 @@ class Detail(NamedTuple):
 
 def jobs_in(states: Collection[State]) -> Jobs:
     """Of the states that the results leave open, choose the one in which the most is left to do."""
-    return min((state.jobs for state in states), key=lambda jobs: (sum(job.is_done for job in jobs), repr(jobs)))
+    return min((state.jobs for state in states), key=lambda jobs: (-sum(not job.is_done for job in jobs), repr(jobs)))
+
+
+def company_of(jobs: Jobs) -> Company:
+    if any(job.is_repeated for job in jobs):
+        return Company.EQUAL
+    return Company.PLAIN if any(job.name == PLAIN_JOB for job in jobs) else Company.DISTINCT
+
+
+def is_sketched(jobs: Jobs) -> bool:
+    """Return whether only the phases are told apart. A plain job by itself has had a search of its own."""
+    company = company_of(jobs)
+    return company is Company.EQUAL or (company is Company.PLAIN and len(jobs) == 1)
 
 
 def key_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
+    """Return what tells a state from the others in the same company."""
+    if is_sketched(jobs):
+        return (*outline_of(terms, jobs), None)
     stages = tuple(stage_of(terms, job) for job in jobs)
     if len(jobs) == 1 and stages[0].phase not in (Phase.DONE, Phase.DEAD):
         return (*stages, detail_of(terms, jobs[0]))
@@ -79,7 +106,11 @@ def outline_of(terms: Terms, jobs: Jobs) -> tuple[Phase, ...]:
 def stage_of(terms: Terms, job: Job) -> Stage:
     phase = phase_of(terms, job)
     is_last = attempt_of(terms, job) is Attempt.LAST and phase in (Phase.HELD, Phase.EXPIRED)
-    return Stage(phase, is_last, bool(job.stale_tickets) and phase in (Phase.HELD, Phase.DONE))
+    if phase is Phase.CANCELLED:  # then the ticket of its holder is stale, too
+        has_stale_ticket = bool(job.tickets)
+    else:
+        has_stale_ticket = bool(job.stale_tickets) and phase in (Phase.HELD, Phase.DONE)
+    return Stage(phase, is_last, has_stale_ticket, is_delayed=job.delay_s > 0)
 
 
 def detail_of(terms: Terms, job: Job) -> Detail:
@@ -96,7 +127,7 @@ def detail_of(terms: Terms, job: Job) -> Detail:
 
 def phase_of(terms: Terms, job: Job) -> Phase:
     if job.is_done:
-        return Phase.DONE
+        return Phase.CANCELLED if job.is_cancelled else Phase.DONE
     if job.is_held:
         return Phase.HELD
     if job.holder and job.way_back != ():

@@ -7,13 +7,14 @@ from typing import Self
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.queues.judges import judge_of
-from fencepost.gate.queues.measurement import measure
+from fencepost.gate.queues.measurement import measure, measure_with_value
 from fencepost.gate.queues.search import Findings, search
 from fencepost.gate.queues.shrinking import shrink
 from fencepost.gate.queues.situations import QueueExploration
 from fencepost.gate.target.target import Target
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.terms import Terms
+from fencepost.model.queues.triggers import KnownBreach
 from fencepost.storage.parts import Part
 
 
@@ -25,6 +26,16 @@ class Survey:
     recovered_parts: Sequence[Part]
     findings: Findings | None = None
     """None if the search has not come to its end."""
+    inherited: tuple[KnownBreach, ...] = ()
+    """For another value than the usual one: the breaches that need no such value, and so are not reported again."""
+    others: Sequence["Survey"] = ()
+    """For the usual values: the survey of each other one."""
+
+    @property
+    def value(self) -> str:
+        """The label of the chosen value, or an empty string for the usual ones."""
+        chosen = self.terms.values.chosen
+        return chosen.label if chosen else ""
 
     def encode(self) -> str:
         return pickle.dumps(self).hex()
@@ -36,7 +47,7 @@ class Survey:
 
     def exploration_of(self, target: Target) -> QueueExploration:
         """Return the situations, with a target whose judge knows the habits and excuses the known breaches."""
-        findings = self.findings or Findings()
+        findings = self.findings or Findings(known=self.inherited)
         surveyed = replace(
             target,
             model=QueueJudge(self.terms, findings.known),
@@ -47,15 +58,19 @@ class Survey:
         return QueueExploration(surveyed, findings.paths)
 
 
-def measure_queue(context: CheckContext) -> None:
-    """Output a survey without findings."""
+def measure_queue(usual: Survey | None, context: CheckContext) -> None:
+    """Output a survey without findings. For another value than the usual ones, pass the survey of those."""
     with context.session as session:
-        terms = replace(judge_of(context.target).terms, habits=measure(session))
-    context.output.append(Survey(terms, context.target.recovered_parts).encode())
+        habits = measure_with_value(session, usual.terms.habits) if usual else measure(session)
+    survey = Survey(replace(judge_of(context.target).terms, habits=habits), context.target.recovered_parts)
+    if usual and usual.findings:
+        recovered_parts = survey.recovered_parts or (usual.recovered_parts if habits.has_one_process else ())
+        survey = replace(survey, recovered_parts=recovered_parts, inherited=usual.findings.known)
+    context.output.append(survey.encode())
 
 
-def search_queue(context: CheckContext) -> None:
+def search_queue(measured: Survey, context: CheckContext) -> None:
     """Output the whole survey. The target must follow the one that ``measure_queue`` has given."""
     with context.session as session:
         findings = search(session, context.effort)
-    context.output.append(Survey(judge_of(context.target).terms, context.target.recovered_parts, findings).encode())
+    context.output.append(replace(measured, findings=findings).encode())

@@ -1,9 +1,11 @@
 """Puts a survey into words: what was measured and searched, why a guarantee was not tried, and what to warn of."""
 
+from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 
-from fencepost.base.text import counted
-from fencepost.gate.queues.discrepancies import attempts_text, discrepancies
+from fencepost.base.text import counted, listed
+from fencepost.gate.queues.discrepancies import Discrepancy, attempts_text, discrepancies
 from fencepost.gate.queues.search import Findings
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.results import GuaranteeTable
@@ -15,54 +17,99 @@ from fencepost.model.queues.guarantees import (
     FENCED,
     GUARANTEES,
     LEASE_ENDS,
+    NOT_EARLY,
     NOT_REACHED,
     STALE_ACK,
 )
 from fencepost.model.queues.habits import MIN_LEASE_S, Habits
 from fencepost.model.queues.options import guarantees_named, names_in
-from fencepost.model.queues.roles import missing_role
+from fencepost.model.queues.roles import CANCEL, REJECT, missing_role
 from fencepost.model.queues.terms import Terms
+from fencepost.model.queues.values import DELAY
+
+UNREPEATED = "some calls have broken it, but not when they were repeated"
 
 
 def table_of(survey: Survey) -> GuaranteeTable:
     options = survey.terms.options
-    findings = survey.findings or Findings()
+    tested = tested_in(survey)
     waived = {each for name in names_in(options.waive) for each in guarantees_named(name)}
-    untried = [each for each in GUARANTEES if each not in waived and not findings.tested[each.name]]
+    untried = [each for each in GUARANTEES if each not in waived and not tested[each.name]]
     return GuaranteeTable(
-        measured=_measured(survey.terms),
+        measured=", ".join(_measurements(survey.terms)),
         searched=_searched(survey.findings),
-        broken=sorted({witness.guarantee.name for witness in findings.witnesses}),
+        values=list(_about_the_values(survey)),
+        broken=sorted(broken_in(survey)),
+        unrepeated=dict.fromkeys(sorted(unrepeated_in(survey)), UNREPEATED),
         waived=sorted(each.name for each in waived),
-        tested=dict(findings.tested),
+        tested=dict(tested),
         untried={each.name: why_not_tried(each, survey) for each in untried},
-        contradicted={each.guarantee.name: each.text for each in reversed(discrepancies(survey.terms))},
+        contradicted={each.guarantee.name: each.text for each in reversed(_discrepancies_in(survey))},
     )
+
+
+def _findings_in(survey: Survey) -> list[Findings]:
+    return [each.findings for each in (survey, *survey.others) if each.findings]
+
+
+def tested_in(survey: Survey) -> Counter[str]:
+    """Return how many sequences, with any values, could have broken each guarantee."""
+    return sum((findings.tested for findings in _findings_in(survey)), Counter())
+
+
+def broken_in(survey: Survey) -> set[str]:
+    return {witness.guarantee.name for findings in _findings_in(survey) for witness in findings.witnesses}
+
+
+def unrepeated_in(survey: Survey) -> set[str]:
+    return {guarantee.name for findings in _findings_in(survey) for guarantee in findings.unrepeated}
+
+
+def _discrepancies_in(survey: Survey) -> list[Discrepancy]:
+    found = discrepancies(survey.terms)
+    usual = [each.text for each in found]
+    for other in survey.others:
+        further = [each for each in discrepancies(other.terms) if each.text not in usual]
+        found += [replace(each, text=f"with {other.value}, {each.text}") for each in further]
+    return found
 
 
 def warnings_of(survey: Survey) -> Iterator[str]:
     """Yield the discrepancies that no check demonstrates, and the options that have no effect."""
     terms = survey.terms
-    yield from (each.text for each in discrepancies(terms) if each.demonstration is None)
+    surveys = (survey, *survey.others)
+    yield from (each.text for each in _discrepancies_in(survey) if each.demonstration is None)
     for name in names_in(terms.options.require):
-        reasons = [why_impossible(guarantee, terms) for guarantee in guarantees_named(name)]
+        reasons = [why_impossible(guarantee, survey) for guarantee in guarantees_named(name)]
         if all(reasons):
             yield f'require="{name}" has no effect, since {reasons[0]}'
         elif name != STALE_ACK.name:
             yield f'require="{name}" has no effect, since only "{STALE_ACK.name}" is not checked by default'
     for name in names_in(terms.options.waive):
-        roles = [missing_role(guarantee, terms) for guarantee in guarantees_named(name)]
-        if all(roles):
-            yield f'waive="{name}" has no effect, since there is no {roles[0]}()'
+        reasons = [_what_is_missing(guarantee, each.terms) for guarantee in guarantees_named(name) for each in surveys]
+        if all(reasons):
+            yield f'waive="{name}" has no effect, since {reasons[0]}'
         elif name == STALE_ACK.name:
             yield f'waive="{name}" has no effect, since a late ack is allowed by default'
 
 
-def why_impossible(guarantee: Guarantee, terms: Terms) -> str:
+def _what_is_missing(guarantee: Guarantee, terms: Terms) -> str:
+    """Return what the check file would need to define for a guarantee to be tried, if anything."""
+    if role := missing_role(guarantee, terms.habits):
+        return "no function but ack() ends a job" if role is REJECT else f"there is no {role}()"
+    return f"put() offers no {DELAY}" if guarantee == NOT_EARLY and not terms.values.offers_a_delay else ""
+
+
+def why_impossible(guarantee: Guarantee, survey: Survey) -> str:
     """Return why no calls at all could break a guarantee, or an empty string if some might."""
+    reasons = [_why_impossible_on(each.terms, guarantee) for each in (survey, *survey.others)]
+    return reasons[0] if all(reasons) else ""
+
+
+def _why_impossible_on(terms: Terms, guarantee: Guarantee) -> str:
     options = terms.options
-    if role := missing_role(guarantee, terms):
-        return f"there is no {role}()"
+    if reason := _what_is_missing(guarantee, terms):
+        return reason
     if guarantee == STALE_ACK and guarantee in options.waived:
         return f'a late ack is allowed, unless you write require="{STALE_ACK.name}"'
     if guarantee in (EXTEND_HOLDS, LEASE_ENDS, STALE_ACK, *FENCED) and not terms.habits.has_takeovers:
@@ -78,7 +125,7 @@ def why_not_tried(guarantee: Guarantee, survey: Survey) -> str:
     """Return why no sequence of the search could have broken a guarantee."""
     if survey.findings is None:
         return "a call did not return"
-    if reason := why_impossible(guarantee, survey.terms):
+    if reason := why_impossible(guarantee, survey):
         return reason
     if (guarantee.untried == NOT_REACHED or guarantee in FENCED) and survey.findings.moves_left:
         return "the search was cut short before it came that far"
@@ -96,8 +143,20 @@ def _searched(findings: Findings | None) -> str:
     return f"all {extent}"
 
 
-def _measured(terms: Terms) -> str:
-    """Return the measurements as a phrase, such as "a lease of 60 s, a backoff of 5 s, 3 attempts"."""
+def _about_the_values(survey: Survey) -> Iterator[str]:
+    """Yield a line for the usual values, and one for each other value, with the measurements that it changes."""
+    usual = _measurements(survey.terms)
+    if values := survey.terms.values.usual:
+        yield f"{listed([value.label for value in values])} as the usual, for all techniques"
+    for other in survey.others:
+        changes = ", ".join(phrase for phrase in _measurements(other.terms) if phrase not in usual)
+        company = ", also beside a job without it" if other.terms.habits.after_plain_put is not None else ""
+        parts = [f"{other.value} for a search and races{company}", changes, f"searched {_searched(other.findings)}"]
+        yield "; ".join(filter(None, parts))
+
+
+def _measurements(terms: Terms) -> list[str]:
+    """Return phrases such as "a lease of 60 s", "a backoff of 5 s" and "3 attempts"."""
     habits = terms.habits
     phrases = list(_about_the_lease(habits))
     if habits.after_nack is not None:
@@ -112,7 +171,11 @@ def _measured(terms: Terms) -> str:
         phrases.append(f"a job expires after {habits.life_s:g} s")
     if habits.empty_error:
         phrases.append(f"claim() raises {habits.empty_error} if there is no job")
-    return ", ".join(phrases)
+    if habits.drops_equal_jobs:
+        phrases.append("an equal job is dropped" + ("" if habits.drops_equal_held_jobs else " until the first starts"))
+    if CANCEL.name in habits.roles and not habits.cancels_held_jobs:
+        phrases.append("cancel() refuses a running job")
+    return [*phrases, *(f"{role.name}() {role.effect.value}" for role in habits.further_roles)]
 
 
 def _about_the_lease(habits: Habits) -> Iterator[str]:

@@ -8,7 +8,8 @@ from fencepost.gate.building_blocks.random_programs import run_random_programs
 from fencepost.gate.engine.context import CheckContext, CheckCoverage
 from fencepost.gate.queues.kills import QueueKills
 from fencepost.gate.queues.races import QueueRaces
-from fencepost.gate.queues.sequential import Sequential
+from fencepost.gate.queues.sequential import Sequential, SequentialWithValue
+from fencepost.gate.queues.situations import QueueExploration
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique, Untried
@@ -26,9 +27,13 @@ FULL_EFFORT = 2
 PROGRAMS = 12
 
 
-def for_queue(techniques: Iterable[Technique], survey: Survey, target: Target) -> list[Technique]:
+def for_value(survey: Survey, usual: Survey, exploration: QueueExploration) -> list[Technique]:
+    """Return the techniques for another value than the usual one."""
+    return [SequentialWithValue(survey, usual), QueueRaces(exploration)]
+
+
+def for_queue(techniques: Iterable[Technique], survey: Survey, exploration: QueueExploration) -> list[Technique]:
     """Return the techniques of a queue, given those of any other model."""
-    exploration = survey.exploration_of(target)
     chosen = [Sequential(survey), QueueRaces(exploration), QueueKills(exploration), _FewPrograms(), PowerLoss()]
     # The search replaces the replay. A crowd runs in real time, in which a judge cannot tell whether a lease lasts.
     left_out = {technique.name for technique in chosen} | {Replay.name, Crowd.name, Clock.name}

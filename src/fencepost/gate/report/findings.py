@@ -26,6 +26,8 @@ def result_of_violation(
     is_warning = bool(violation.framework) or is_advice or (is_only_recommended and not violation.is_mandatory)
     status = Status.WARNING if is_warning else Status.FAILED
     diagnostic = diagnose(violation, target)
+    if check.value:
+        diagnostic = replace(diagnostic, message=f"{diagnostic.message} (with {check.value})")
     if depends_on_timing:
         diagnostic = replace(diagnostic, notes=[*diagnostic.notes, _timing_note(check.technique)])
     finding = Finding(

@@ -118,6 +118,7 @@ def _preference(outcome: CheckOutcome) -> _SortKey:
     diagnostic = finding.diagnostic
     return (
         status,
+        bool(outcome.check.value),  # a finding names a value only if it needs that
         diagnostic.kind.is_general,
         diagnostic.kind is Kind.CHECK_THEN_ACT,  # a lost update says more about the same stale read
         diagnostic.trigger.value,

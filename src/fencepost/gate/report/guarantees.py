@@ -46,6 +46,7 @@ class QueueSummary:
     file: str
     measured: str
     searched: str
+    values: Sequence[str]
     rows: Sequence[GuaranteeRow]
     caveats: Sequence[str]
     """Why "kept" says less than it might."""
@@ -65,7 +66,7 @@ def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]
     if any(map(_has_stopped_early, outcomes)):
         caveats.append("a check has ended at an error that breaks no guarantee, and may not have tried all")
     rows = [_row(guarantee, table, outcomes) for guarantee in GUARANTEES]
-    return QueueSummary(file, table.measured, table.searched, rows, caveats)
+    return QueueSummary(file, table.measured, table.searched, table.values, rows, caveats)
 
 
 def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
@@ -80,9 +81,11 @@ def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOu
     if name in table.waived:
         return GuaranteeRow(name, Standing.WAIVED, guarantee.sentence)
     if name in table.broken:
-        return GuaranteeRow(name, Standing.UNTRIED, f"the search has broken it; to see how, run guarantees[{name}]")
+        return GuaranteeRow(name, Standing.UNTRIED, "the search has broken it; to see how, run with -k guarantees")
     if statuses:
         return GuaranteeRow(name, Standing.UNTRIED, "a trial has broken it, but its reproducer has not")
+    if name in table.unrepeated:
+        return GuaranteeRow(name, Standing.UNTRIED, table.unrepeated[name])
     if name in table.contradicted:
         return GuaranteeRow(name, Standing.BROKEN, table.contradicted[name] + _REMARKS[Status.WARNING])
     return _row_by_evidence(guarantee, table, outcomes)

@@ -33,6 +33,8 @@ def render(run: Run) -> str:
     for queue in run.queues:
         lines += ["", f"### The {markdown_text(queue.heading)}", "", f"Measured: {markdown_text(queue.measured)}."]
         lines += ["", f"Searched: {markdown_text(queue.searched)}."]
+        for text in queue.values:
+            lines += ["", f"Value: {markdown_text(text)}."]
         lines += ["", "| Guarantee | Status | Details |", "|---|---|---|"]
         lines += [f"| {row.name} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
         for caveat in queue.caveats:

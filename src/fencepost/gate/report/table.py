@@ -57,7 +57,7 @@ class Row:
         self.stats.update(result.stats)
         self.explored += result.explored
         if result.status is Status.SKIPPED:
-            self.skipped.setdefault(result.message, []).append(outcome.check.part)
+            self.skipped.setdefault(result.message, []).append(outcome.check.detail)
             self.has_skipped_work |= result.is_applicable
         self.unseen_drivers = sorted({*self.unseen_drivers, *result.unseen_drivers})
 

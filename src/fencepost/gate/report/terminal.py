@@ -112,6 +112,8 @@ def _guarantee_lines(queue: QueueSummary, width: int | None) -> list[Text]:
     label_width = max(len(row.standing) for row in queue.rows)
     lines = [Text(queue.heading, styles.STRONG), *styles.hanging(Text("  measured: "), queue.measured, width)]
     lines += styles.hanging(Text("  searched: "), queue.searched, width)
+    for text in queue.values:
+        lines += styles.hanging(Text("  value:    "), text, width)
     for row in queue.rows:
         label = (f"{row.standing:<{label_width}}", _STANDING_STYLES[row.standing])
         lines += styles.hanging(Text.assemble(f"  {row.name:<{name_width}}  ", label, "  "), row.text, width)

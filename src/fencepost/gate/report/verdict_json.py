@@ -132,6 +132,7 @@ def _encode_queue(queue: QueueSummary) -> JsonObject:
         "guarantees": {row.name: row.standing.value for row in queue.rows},
         "untried": {row.name: row.text for row in queue.rows if row.standing is Standing.UNTRIED},
         "searched": queue.searched,
+        "values": list(queue.values),
         "evidence": {row.name: dict(row.evidence) for row in queue.rows if row.standing is Standing.KEPT},
     }
 

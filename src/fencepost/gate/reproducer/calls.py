@@ -17,7 +17,7 @@ from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.frameworks import uses_django
 from fencepost.gate.target.functions import CheckFunction, CloseStyle
 from fencepost.gate.violations.timeline import CancelledCall, format_result
-from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.base import CLOSE, EXIT, LOCKED, RESTART, WAIT, Call, Raised, Ticket
 from fencepost.model.conventions import Answer, Conventions
 from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
@@ -108,7 +108,7 @@ class CallWriter:
         return [self._opening(client)]
 
     def _opening(self, client: int) -> str:
-        opening = as_expression(self.check_file.function("open"), [Expression(self.address)])
+        opening = as_expression(self.check_file.function("open"), self._values_for(RESTART, self.address))
         return f"{self.names.handle(client)} = {opening}"
 
     def failed_open(self, error: Raised, client: int, display: OutcomeDisplay) -> list[str]:
@@ -174,7 +174,7 @@ class CallWriter:
             return [self._wait(*call.arguments)]
 
         function = self.check_file.function(call.function)
-        values = [Expression(self.names.handle(client)), *map(self._argument, call.arguments)]
+        values = self._values_for(call, self.names.handle(client))
         if result is INDETERMINATE and display.assigns_ticket:
             assignments, _ = self._evaluation(function, values, call.ticket)
             return assignments
@@ -266,6 +266,12 @@ class CallWriter:
         if uses_anyio():
             arguments.append(ANYIO_SCOPE_OPTION)
         return [*task, f"await cancelled({', '.join(arguments)})"]
+
+    def _values_for(self, call: Call, first: str) -> list[object]:
+        """Return the arguments of a function, the first of which is a variable."""
+        function = self.check_file.function(call.function)
+        _, *others = function.completed([first, *call.arguments], self._conventions.chosen_values(call))
+        return [Expression(first), *map(self._argument, others)]
 
     def _argument(self, value: object) -> object:
         """Return a value whose ``repr`` is source code for this argument."""

@@ -21,8 +21,6 @@ from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warn
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.inference.random_orders import find_random_orders, random_order_warnings
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
-from fencepost.gate.queues.survey import Survey, measure_queue, search_queue
-from fencepost.gate.queues.table import table_of, warnings_of
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Priority, Result, Status, Variants
@@ -35,12 +33,10 @@ from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, Tim
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.module_state import Variable
-from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
-from fencepost.gate.techniques.base import Profile
+from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.techniques.interleave.technique import Interleave
 from fencepost.gate.techniques.replay import Replay, repeat_baseline
-from fencepost.model.queues.judge import QueueJudge
 
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
@@ -70,8 +66,10 @@ class CallSuite(Suite):
         self._may_reuse_handles = True
         self._may_use_threads = True
         self._require_working_file(path)
-        self._survey = self._survey_queue() if isinstance(target.model, QueueJudge) else None
-        self._techniques = {technique.name: technique for technique in techniques_for(self._target, self._survey)}
+        self._techniques = {technique.name: technique for technique in self._choose_techniques()}
+
+    def _choose_techniques(self) -> list[Technique]:
+        return techniques_for(self._target)
 
     def describe(self) -> Ready:
         techniques = self._techniques.values()
@@ -80,7 +78,6 @@ class CallSuite(Suite):
             for technique in techniques
         }
         checks = checks_in_order(techniques, self._target)
-        survey = self._survey
         model = self._target.model
         has_random_orders = isinstance(model, InferredModel) and bool(model.baseline.random_orders)
         return Ready(
@@ -89,8 +86,6 @@ class CallSuite(Suite):
             techniques=infos,
             # Another runner may miss a random order, and must not blame a fault for it.
             must_repeat=bool(self._target.recovered_parts) or has_random_orders,
-            guarantees=table_of(survey) if survey else None,
-            survey=survey.encode() if survey else "",
         )
 
     def run(self, check: Check) -> Result:
@@ -192,31 +187,6 @@ class CallSuite(Suite):
             for warning in reduced_coverage_warnings(self._target, model):
                 post(Topic.UNCHECKED, warning)
 
-    def _survey_queue(self) -> Survey:
-        """Measure a queue and search it, unless another runner has, and let the model follow the result."""
-        if self._settings.survey:
-            survey = Survey.decode(self._settings.survey)
-        else:
-            measured = self._run(measure_queue, Profile(), Check("measure", part="")).result
-            if not measured.output:
-                raise ConfigError(
-                    f"cannot measure the queue: {measured.message}" if measured.finding else measured.message
-                )
-            survey = Survey.decode(measured.output[0])
-            self._follow(survey)
-            check = Check("search", part="", effort=self._settings.effort)
-            if searched := self._run(search_queue, Profile(), check).result.output:
-                survey = Survey.decode(searched[0])
-        self._follow(survey)
-        for warning in warnings_of(survey):
-            post(Topic.UNCHECKED, f"{location_of(self._target.module, 'MODEL')}: {warning}")
-        return survey
-
-    def _follow(self, survey: Survey) -> None:
-        exploration = survey.exploration_of(self._target)
-        self._target = exploration.target
-        self._explorations = {(): exploration}
-
     # Variants of the model
 
     def _may_follow_a_variant(self, result: Result) -> bool:
@@ -254,8 +224,10 @@ class CallSuite(Suite):
 
     # One check
 
-    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> CheckReport:
-        exploration = self._exploration(check.variants)
+    def _run(
+        self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration | None = None
+    ) -> CheckReport:
+        exploration = exploration or self._exploration(check.variants)
         if isinstance(self._target.model, InferredModel | LockModel):
             self._target.model.baseline.restart_if_dead()
         try:

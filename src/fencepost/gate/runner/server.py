@@ -26,12 +26,14 @@ from fencepost.gate.runner.confirmation import Confirmer
 from fencepost.gate.runner.import_path import report_hidden_modules
 from fencepost.gate.runner.loading import load, read_source
 from fencepost.gate.runner.protocol import LoadFailure, decode, encode, expect
+from fencepost.gate.runner.queue_suite import QueueSuite
 from fencepost.gate.runner.suite import Suite
 from fencepost.gate.runner.supervisor import Supervisor
 from fencepost.gate.runner.worker_suite import WorkerSuite
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.target.environment import prepared_environment
 from fencepost.gate.workers.target import WorkerTarget
+from fencepost.model.queues.judge import QueueJudge
 from fencepost.storage import guard
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.policy import Policy
@@ -126,7 +128,8 @@ def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack)
     report_hidden_modules(source)
     if isinstance(target, WorkerTarget):
         return WorkerSuite(target, supervisor)
-    return CallSuite(path, target, supervisor, Confirmer(target, supervisor, project_directories), settings)
+    suite = QueueSuite if isinstance(target.model, QueueJudge) else CallSuite
+    return suite(path, target, supervisor, Confirmer(target, supervisor, project_directories), settings)
 
 
 def _refuse(responses: TextIO, message: str, reproducer: Iterable[str] = ()) -> None:

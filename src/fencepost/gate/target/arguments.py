@@ -14,7 +14,7 @@ from decimal import Decimal
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 
-from fencepost.gate.target.functions import CheckFunction, Example
+from fencepost.gate.target.functions import CheckFunction, Example, offered_by
 from fencepost.gate.target.operations import operation_error, operations
 from fencepost.gate.target.syntax import is_type_checking, module_level, syntax_tree
 
@@ -130,8 +130,7 @@ def _domain(
     give_examples = f"give example values as its default, such as {name}=('a', 'b')"
     values: Sequence[object]
     if parameter.default is not parameter.empty:
-        lists_examples = isinstance(parameter.default, tuple) and len(parameter.default) > 0
-        values = parameter.default if lists_examples else [parameter.default]
+        values = offered_by(parameter)
     elif parameter.annotation is not parameter.empty:
         try:
             values = examples_of(_resolve_annotation(module, parameter.annotation))

@@ -7,7 +7,7 @@ import copy
 import functools
 import inspect
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from inspect import Parameter
@@ -93,11 +93,23 @@ class CheckFunction:
         arguments, options = self.bind(values)
         return self.function(*arguments, **options)
 
+    def completed(self, values: Sequence[object], chosen: Mapping[str, int]) -> list[object]:
+        """Add the defaults of the remaining parameters. Of a tuple of offered values, add only the chosen one."""
+        remaining = self.parameters[len(values) :] if chosen else []
+        defaults = [offered_by(each)[chosen[each.name]] if each.name in chosen else each.default for each in remaining]
+        return [*values, *defaults]
+
     def bind(self, values: Sequence[object]) -> tuple[Sequence[object], dict[str, object]]:
         """Split values into positional arguments and keyword arguments. Surplus values are positional."""
         positional_count = max(len(self.positional), len(values) - len(self.keyword_only))
         keywords = [parameter.name for parameter in self.keyword_only]
         return values[:positional_count], dict(zip(keywords, values[positional_count:], strict=False))
+
+
+def offered_by(parameter: Parameter) -> Sequence[object]:
+    """Return the values in the default of a parameter: the items of a tuple, or else the default itself."""
+    default = parameter.default
+    return default if isinstance(default, tuple) and default else [default]
 
 
 _function_cache: dict[tuple[ModuleType, str], CheckFunction] = {}

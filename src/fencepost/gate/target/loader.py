@@ -15,17 +15,15 @@ from fencepost.gate.target.options import (
     OptionReader,
     warn_of_ignored_options,
 )
-from fencepost.gate.target.roles import defined_roles
+from fencepost.gate.target.roles import terms_of
 from fencepost.gate.target.setup import declared_setup, validate_setup
 from fencepost.gate.target.source import Source, import_error, module_at
 from fencepost.gate.target.syntax import location_of, syntax_tree
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Model
 from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
-from fencepost.model.queues.habits import Habits
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.options import QueueGuarantees
-from fencepost.model.queues.terms import Terms
 from fencepost.storage.guard.rules import guard
 
 
@@ -65,7 +63,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
     model = Model() if is_inferred else getattr(module, "MODEL", None)
     if isinstance(model, QueueGuarantees):
-        model = QueueJudge(Terms(model, Habits(roles=defined_roles(module))))
+        model = QueueJudge(terms_of(module, model))
     if not isinstance(model, Model):
         reader.reject("MODEL", "QueueGuarantees() or an instance of fencepost.Model")
     target = Target(

@@ -1,5 +1,9 @@
-"""Finds the roles of a check file with ``QueueGuarantees``, and says how to write one that is missing or wrong."""
+"""Reads what a check file with ``QueueGuarantees`` defines: its roles, and the values that they offer."""
 
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from enum import Enum
 from inspect import Parameter
 from pathlib import Path
 from types import ModuleType
@@ -7,35 +11,114 @@ from types import ModuleType
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post
 from fencepost.base.text import listed
-from fencepost.gate.target.functions import CheckFunction, function_of
+from fencepost.gate.target.functions import CheckFunction, function_of, offered_by
 from fencepost.gate.target.operations import operation_error, unused_functions
 from fencepost.gate.target.syntax import location_of
-from fencepost.model.queues.roles import ROLES, Role
+from fencepost.model.queues.calls import DAY_S
+from fencepost.model.queues.habits import FurtherRole, Habits
+from fencepost.model.queues.options import QueueGuarantees
+from fencepost.model.queues.roles import CANCEL, ROLES, Role, Takes, roles_of
+from fencepost.model.queues.terms import Terms
+from fencepost.model.queues.values import DELAY, Value, Values
+
+MAX_DELAY_S = DAY_S // 2  # twice as long is the last wait of a drain
+MAX_VALUE_WIDTH = 30  # in the name of a check
 
 
-def defined_roles(module: ModuleType) -> tuple[str, ...]:
-    """Return the names of the roles that a check file defines. Raise ``ConfigError`` unless they can be called."""
-    roles = [name for name in ROLES if callable(getattr(module, name, None))]
-    for role in ROLES.values():
-        if role.name in roles:
-            _validate(function_of(module, role.name), role)
-        elif role.is_required:
-            raise ConfigError(f"{Path(module.__file__ or '').name}: {role}() is missing; {role.usage}")
+def terms_of(module: ModuleType, options: QueueGuarantees) -> Terms:
+    """Return the terms of a queue that has not been measured. Raise ``ConfigError`` unless its roles can be called."""
     if hasattr(module, "observe"):
         reason = "QueueGuarantees judges only what the calls return"
         raise ConfigError(f"{location_of(module, 'observe')}: remove observe(), since {reason}")
-    for function in unused_functions(module):
-        if function.name not in roles:
-            names = listed(list(ROLES))
-            post(Topic.UNCHECKED, f"{function.line}: {function.name}() is never called, since the roles are {names}")
-    return tuple(roles)
+    habits = _roles_in(module)
+    given = {name: len(role.takes.value) for name, role in roles_of(habits).items()}
+    if callable(getattr(module, "open", None)):
+        given = {"open": 1, **given}
+    return Terms(options, habits, _values_in(module, given))
+
+
+def _roles_in(module: ModuleType) -> Habits:
+    roles = []
+    for role in [role for role in ROLES.values() if role is not CANCEL]:
+        if callable(getattr(module, role.name, None)):
+            _validate(function_of(module, role.name), role)
+            roles.append(role.name)
+        elif role.is_required:
+            raise ConfigError(f"{Path(module.__file__ or '').name}: {role}() is missing; {role.usage}")
+
+    # A cancel may well take an id or a ticket, so only its parameter says that it is the role.
+    further = []
+    for function in [function for function in unused_functions(module) if function.name not in roles]:
+        if function.name == CANCEL.name and _is_declared_with(function, CANCEL.takes):
+            roles.append(CANCEL.name)
+        elif _is_declared_with(function, Takes.TICKET):
+            further.append(FurtherRole(function.name))
+        else:
+            forms = listed([*(name for name in ROLES if name != CANCEL.name), "cancel(queue, job)"])
+            reason = f"the roles are {forms}, and any further function takes (queue, ticket)"
+            post(Topic.UNCHECKED, f"{function.line}: {function.name}() is never called, since {reason}")
+    return Habits(roles=tuple(roles), further_roles=tuple(further))
+
+
+def _is_declared_with(function: CheckFunction, takes: Takes) -> bool:
+    second = [parameter.name for parameter in function.parameters[1:2]]
+    return second == [takes.value[1]] and _can_take(function, takes) and not function.is_generator
+
+
+def _can_take(function: CheckFunction, takes: Takes) -> bool:
+    count = len(takes.value)
+    required = [parameter for parameter in function.parameters if parameter.default is Parameter.empty]
+    return len(required) <= count and (bool(function.variadic) or len(function.parameters) >= count)
 
 
 def _validate(function: CheckFunction, role: Role) -> None:
-    parameters = role.takes.value
-    required = [parameter for parameter in function.parameters if parameter.default is Parameter.empty]
-    takes_enough = bool(function.variadic) or len(function.parameters) >= len(parameters)
-    if len(required) > len(parameters) or not takes_enough:
-        raise operation_error(function, f"must take {listed(parameters)}", remedy=role.usage)
+    if not _can_take(function, role.takes):
+        raise operation_error(function, f"must take {listed(role.takes.value)}", remedy=role.usage)
     if function.is_generator:
         raise operation_error(function, "is a generator", remedy=role.usage)
+
+
+# Offered values
+
+
+def _values_in(module: ModuleType, given: Mapping[str, int]) -> Values:
+    """``given`` says how many arguments each function gets from its role."""
+    offers: list[list[Value]] = []
+    for name, count in given.items():
+        function = function_of(module, name)
+        offers += filter(None, (list(_offer_of(function, parameter)) for parameter in function.parameters[count:]))
+    namesakes = Counter(offer[0].parameter for offer in offers)
+    usual = []
+    others = []
+    for offer in offers:
+        prefix = f"{offer[0].function}." if namesakes[offer[0].parameter] > 1 else ""
+        labelled = [replace(value, label=prefix + value.label) for value in offer]
+        first, *rest = sorted(labelled, key=lambda value: value.delay_s)  # the measurements need the shortest delay
+        usual.append(first)
+        others += rest
+    return Values(tuple(usual), tuple(others))
+
+
+def _offer_of(function: CheckFunction, parameter: Parameter) -> Iterator[Value]:
+    """Yield the values of a parameter. Yield none for an ordinary default, unless that is a delay."""
+    is_offer = isinstance(parameter.default, tuple) and len(parameter.default) > 0
+    labels = set()
+    for position, offered in enumerate(offered_by(parameter)):
+        value = Value(function.name, parameter.name, position, f"{parameter.name}={_text_of(offered, position)}")
+        if value.is_delay and isinstance(offered, int | float) and 0 <= offered <= MAX_DELAY_S:
+            value = replace(value, delay_s=offered)
+        elif value.is_delay and is_offer and offered is not None:
+            reason = f"offers {DELAY}={offered!r}, but a delay must be None, or from 0 to {MAX_DELAY_S} seconds"
+            raise operation_error(function, reason)
+        if (is_offer or value.delay_s) and value.label not in labels:
+            labels.add(value.label)
+            yield value
+
+
+def _text_of(offered: object, position: int) -> str:
+    """Return a text that is the same in each run, such as ``1``, ``'high'``, ``HIGH``, or ``#2`` for the second."""
+    if isinstance(offered, Enum):
+        return offered.name
+    if isinstance(offered, str | bytes | int | float | None) and len(repr(offered)) <= MAX_VALUE_WIDTH:
+        return repr(offered)
+    return f"#{position + 1}"

@@ -1,6 +1,7 @@
 """The model behind ``QueueGuarantees``. It does no I/O; ``fencepost.gate.queues`` makes the calls.
 
 ``guarantees`` and ``options`` say what a queue owes, and ``habits`` how it behaves where it has a choice. ``terms``
-combines them. ``roles`` declares each function of a check file, with its ``outcomes`` on the ``jobs``. The ``judge``
-allows the outcomes that break no guarantee, and ends each trial with a ``drain``.
+combines them, for one choice among the offered ``values``. ``roles`` declares each function of a check file, with its
+``outcomes`` on the ``jobs``; those of a call with a ticket are in ``tickets``. The ``judge`` allows the outcomes that
+break no guarantee, and ends each trial with a ``drain``.
 """

@@ -11,6 +11,8 @@ from fencepost.model.base import WAIT, Call, Ticket
 Calls = tuple[Call, ...]
 
 JOB_NAMES = ("a", "b")
+PLAIN_JOB = "c"
+"""A job that is put with the usual values, while the others get another one."""
 PRODUCER = 0
 FIRST_DRAIN_TICKET = 2000  # above those of the workers, and of the rivals in a race
 DAY_S = 86_400

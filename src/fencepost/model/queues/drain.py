@@ -4,6 +4,7 @@ A job that never comes back cannot be told from one that comes back late. So if 
 shorter ones follow, with waits that grow from a second to a day. Only a job that these miss, too, counts as lost.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
@@ -24,7 +25,7 @@ class Drain:
     habits: Habits
     early_pauses: tuple[Calls, ...] = ()
     """The pauses before the rounds that look at the queue while its leases still last."""
-    debts: frozenset[frozenset[str]] = frozenset()
+    debts: frozenset[tuple[str, ...]] = frozenset()
     """For each state that the queue may be in, the jobs that it must hand out."""
     always_waits_long: bool = True
     """Whether the last, very long wait follows even if no job is missing, because one that is done may come back."""
@@ -74,7 +75,7 @@ class Drain:
 
     def _missing(self, operations: Sequence[Operation]) -> set[str]:
         """Return the jobs that may be lost. There are none if one of the states explains the claims."""
-        unpaid = [debt - _jobs_in(operations) for debt in self.debts]
+        unpaid = [Counter(debt) - _jobs_in(operations) for debt in self.debts]
         return set().union(*unpaid) if all(unpaid) else set()
 
 
@@ -83,8 +84,8 @@ def has_claimed(operation: Operation) -> bool:
     return operation.call.ticket is not None and not (operation.result is None or isinstance(operation.result, Raised))
 
 
-def _jobs_in(operations: Iterable[Operation]) -> set[str]:
-    return {operation.result for operation in operations if isinstance(operation.result, str)}
+def _jobs_in(operations: Iterable[Operation]) -> Counter[str]:
+    return Counter(operation.result for operation in operations if isinstance(operation.result, str))
 
 
 def _excusing_no_job(operation: Operation) -> Operation:

@@ -66,7 +66,7 @@ NO_JOB_LOST = Guarantee(
 ACK_IS_FINAL = Guarantee(
     name="ack-is-final",
     sentence="a job that is done is not handed out again",
-    breach="a job is handed out again after ack() has accepted its ticket",
+    breach="a job that a worker has ended is handed out again",
     remedy="let each write that puts a job back require that the job is still running",
     untried="ack() has accepted no ticket",
     waiver=_by_design("ack-is-final"),
@@ -96,6 +96,31 @@ LEASE_ENDS = Guarantee(
     untried="no lease has ended while another was being extended",
     waiver=_by_design("lease-ends"),
 )
+CANCEL_IS_FINAL = Guarantee(
+    name="cancel-is-final",
+    sentence="a job that is cancelled is not handed out",
+    breach="a job is handed out although cancel() has returned a true value",
+    remedy="let each write that starts a job, or puts it back, require that it is not cancelled; or refuse the cancel",
+    untried="cancel() has never returned a true value",
+    waiver=_by_design("cancel-is-final"),
+)
+NOT_EARLY = Guarantee(
+    name="not-early",
+    sentence="a job is not handed out before its delay has passed",
+    breach="a job is handed out before its delay has passed",
+    remedy="check the unit of the delay, and let each write that makes a job ready require that its time has come",
+    untried="no claim has returned while a delay lasted",
+    waiver=_by_design("not-early"),
+)
+EQUAL_JOBS = Guarantee(
+    name="equal-jobs",
+    sentence="an equal job is dropped, or else is a job of its own",
+    breach="a job that is put twice is lost, loses its lease, or is handed out twice although equal jobs are dropped",
+    remedy="match a job by an id of its own; or check for an equal job and add the new one in a single atomic step",
+    untried=NOT_REACHED,
+    waiver='if a string must never be put twice, as when it is the id, write QueueGuarantees(waive="equal-jobs")',
+    is_often_waived=True,
+)
 STALE_EXTEND = Guarantee(
     name="stale-extend",
     sentence="only the newest ticket of a job extends its lease",
@@ -122,6 +147,15 @@ STALE_NACK = Guarantee(
     waiver=_WITHOUT_A_FENCE,
     is_often_waived=True,
 )
+STALE_REJECT = Guarantee(
+    name="stale-reject",
+    sentence="only the newest ticket of a job gives it up",
+    breach="a worker whose lease has expired ends the job that its successor holds",
+    remedy="fence it: give each claim a new token, such as the attempt number, and end a job only if the token matches",
+    untried=NOT_REACHED,
+    waiver=_WITHOUT_A_FENCE,
+    is_often_waived=True,
+)
 STALE_ACK = Guarantee(
     name="stale-ack",
     sentence="only the newest ticket of a job marks it as done",
@@ -138,16 +172,20 @@ GUARANTEES = (
     HOLDER_ACCEPTED,
     NO_JOB_LOST,
     ACK_IS_FINAL,
+    CANCEL_IS_FINAL,
+    NOT_EARLY,
     CRASH_USES_ATTEMPT,
     AS_STATED,
+    EQUAL_JOBS,
     STALE_EXTEND,
     LEASE_ENDS,
     EXTEND_HOLDS,
     STALE_NACK,
+    STALE_REJECT,
     STALE_ACK,
 )
 """From the general to the specific: a stale nack leads to a second holder, but not the other way around."""
 BY_NAME = {guarantee.name: guarantee for guarantee in GUARANTEES}
 
-FENCED = (STALE_NACK, STALE_EXTEND)
+FENCED = (STALE_NACK, STALE_EXTEND, STALE_REJECT)
 """These stand for all that a late ticket does to the holders of a job."""

@@ -1,6 +1,7 @@
 """How a particular queue behaves where the guarantees leave it a choice: its lease, its backoff and its attempts."""
 
 from dataclasses import dataclass
+from enum import Enum
 
 from fencepost.model.base import RESTART, WAIT
 from fencepost.model.queues.calls import DAY_S, Calls
@@ -11,11 +12,45 @@ MIN_LEASE_S = 0.5
 """A shorter lease counts as this long, so that the measurement does not excuse the bug."""
 
 
+class Effect(Enum):
+    """What a call does to the job of a good ticket. The values are the words of a report."""
+
+    FINISHES = "ends a job"
+    RELEASES = "gives a job back"
+    RENEWS = "renews a lease"
+    KEEPS = "leaves a lease as it is"
+
+
+@dataclass(frozen=True)
+class FurtherRole:
+    """A function with a ticket whose name says nothing about its effect, such as ``reject``."""
+
+    name: str
+    effect: Effect = Effect.KEEPS
+    has_answer: bool = True
+    """Whether a false value is a refusal. It is not if even a holder gets one, as from "will it be retried?"."""
+    attempts: int = UNLIMITED
+    """If it releases a job: how often that is handed out if each of its workers calls the function."""
+    recipe: Calls | None = None
+    """If it releases a job: the calls after which that can be claimed."""
+    backoff_s: float = 0
+
+
 @dataclass(frozen=True, kw_only=True)
 class Habits:
     """What ``fencepost.gate.queues.measurement`` has found out about a queue. The defaults stand in until then."""
 
     roles: tuple[str, ...]
+    """The declared roles that the check file defines."""
+    further_roles: tuple[FurtherRole, ...] = ()
+    drops_equal_jobs: bool = False
+    """Whether a second put of a waiting job adds no job."""
+    drops_equal_held_jobs: bool = False
+    """The same if the first job has a holder."""
+    refuses_unknown_jobs: bool = False
+    """Whether a cancel says no to a job that has not been put."""
+    cancels_held_jobs: bool = True
+    """Whether a cancel can return a true value for a job that has a holder."""
     empty_error: str = ""
     """The name of the exception with which a claim says that there is no job, if it does not return None."""
     claim_s: float = 0
@@ -35,8 +70,10 @@ class Habits:
     """How long a job waits after its first nack."""
     life_s: float | None = None
     """How long after its put a job expires, if it does."""
+    long_delay_s: float | None = None
+    """About how long a delayed job takes to come, if that is many times its delay."""
     long_s: float = 60
-    """Longer than a lease, and than the backoff of each of the first ``covered_attempts``."""
+    """Longer than a lease, a delay, the lock of a sweeper, and the backoffs of the first ``covered_attempts``."""
     covered_attempts: int = UNLIMITED
 
     crash_attempts: int = UNLIMITED
@@ -50,6 +87,8 @@ class Habits:
     """The calls that look for expired leases: a sweep, a restart, both, or neither."""
     after_put: Calls = ()
     """The *recipe* for a new job: the calls after which it can be claimed."""
+    after_plain_put: Calls | None = None
+    """The recipe for ``PLAIN_JOB``. None unless these habits also hold for such a job."""
     after_crash: Calls | None = None
     """The recipe for a job whose worker has died. None if no calls bring it back."""
     after_nack: Calls | None = None
@@ -75,10 +114,18 @@ class Habits:
 
         The last one is very long, because a queue may take its time with a job that it finds half claimed.
         """
-        recipes = (self.after_put, self.after_crash or (), self.after_nack or ())
-        rounds = max(1, *(sum(call.function == WAIT for call in recipe) for recipe in recipes))
+        recipes = (self.after_put, self.after_crash, self.after_nack, *(role.recipe for role in self.further_roles))
+        rounds = max(1, *(sum(call.function == WAIT for call in recipe or ()) for recipe in recipes))
         last_s = DAY_S if self.life_s is None else min(DAY_S, round(self.life_s / 4))
         return [*[self.long_s] * rounds, max(last_s, self.long_s)]
+
+    def further_role(self, name: str) -> FurtherRole | None:
+        return next((role for role in self.further_roles if role.name == name), None)
+
+    def after_release(self, role: str) -> Calls | None:
+        """Return the recipe for a job that this role has given back."""
+        further = self.further_role(role)
+        return further.recipe if further else self.after_nack
 
     @property
     def sweeps(self) -> Calls:

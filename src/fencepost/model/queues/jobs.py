@@ -13,6 +13,8 @@ from fencepost.model.queues.guarantees import FENCED
 class Job(NamedTuple):
     """One job. The fields understate what is owed: a lease lasts *at least* so long, *at most* so much is used."""
 
+    number: int
+    """Its place among the jobs, which tells equal ones apart."""
     name: str
     todo: Calls
     """The calls that are still to be made before the job must have been handed out."""
@@ -20,9 +22,17 @@ class Job(NamedTuple):
     """The rest of the recipe after which the job is likely to be handed out. Only the search needs it."""
     life_s: float
     """How long the job surely does not expire."""
+    delay_s: float = 0
+    """How long the job is surely not yet due."""
+    is_new: bool = True
+    """Whether nothing but puts and claims have happened since its put."""
+    is_repeated: bool = False
+    """Whether its name was put twice."""
     may_have_old_id: bool = False
     """Whether another job was done before this one was put. Only the search needs it."""
     is_done: bool = False
+    is_cancelled: bool = False
+    """Whether it is a cancel that has made it done."""
 
     holder: Ticket | None = None
     """The ticket of the latest claim, until its worker gives the job back."""
@@ -49,10 +59,17 @@ class Job(NamedTuple):
     """How often a holder has given the job back in time."""
     used: int = 0
     """How many attempts the queue may have counted."""
+    further_limit: float = math.inf
+    """The fewest attempts that one of the further roles allows which have given the job back."""
 
     @property
     def is_held(self) -> bool:
         return self.lease_s > 0 or self.extension_s > 0
+
+    @property
+    def has_known_count(self) -> bool:
+        """Whether the queue has surely counted each attempt. A further role need not, and a put may start anew."""
+        return self.further_limit == math.inf and not self.is_repeated
 
     @property
     def stale_tickets(self) -> tuple[Ticket, ...]:
@@ -68,11 +85,13 @@ class Job(NamedTuple):
 
     def aged(self, seconds: float) -> "Job":
         if seconds >= self.life_s:
-            return self.released()._replace(life_s=0)
+            return self.released()._replace(life_s=0, delay_s=0, is_new=False)
         return self._replace(
             lease_s=max(self.lease_s - seconds, 0),
             extension_s=max(self.extension_s - seconds, 0),
             life_s=self.life_s - seconds,
+            delay_s=max(self.delay_s - seconds, 0),
+            is_new=False,
             hidden_s=max(self.hidden_s - seconds, 0),
         )
 
@@ -96,7 +115,7 @@ def each(jobs: Jobs, results: Iterable[object], *breaks: Guarantee) -> list[Outc
 
 
 def with_job(jobs: Jobs, changed: Job) -> Jobs:
-    return tuple(changed if job.name == changed.name else job for job in jobs)
+    return tuple(changed if job.number == changed.number else job for job in jobs)
 
 
 def job_of(jobs: Jobs, ticket: Ticket | None) -> Job | None:

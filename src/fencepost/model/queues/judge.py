@@ -15,7 +15,7 @@ Invariants:
 - A call is evidence for a guarantee only if this queue can give an answer that breaks it, and that no state allows.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import combinations, count
@@ -29,10 +29,11 @@ from fencepost.model.linearizability import final_states
 from fencepost.model.queues import triggers
 from fencepost.model.queues.calls import FIRST_DRAIN_TICKET, PRODUCER, claim, presented_ticket, seconds_in, wait
 from fencepost.model.queues.drain import Drain
-from fencepost.model.queues.guarantees import GUARANTEES, NO_EXCEPTIONS, NO_JOB_LOST
+from fencepost.model.queues.guarantees import EQUAL_JOBS, FENCED, GUARANTEES, NO_EXCEPTIONS, NO_JOB_LOST
+from fencepost.model.queues.habits import Effect
 from fencepost.model.queues.jobs import Jobs, Outcome, job_of, with_job
-from fencepost.model.queues.outcomes import ANY_ERROR, REFUSALS, Effect, no_job
-from fencepost.model.queues.roles import CLAIM, ROLES, SWEEP, Takes, roles_of
+from fencepost.model.queues.outcomes import ANY_ERROR, REFUSALS, no_job
+from fencepost.model.queues.roles import CANCEL, CLAIM, PUT, SWEEP, Role, Takes, roles_of
 from fencepost.model.queues.terms import Terms
 from fencepost.model.queues.triggers import KnownBreach, Progress
 
@@ -61,6 +62,10 @@ class QueueJudge(Model, Conventions):
     def empty(self) -> State:
         return State((), (0,) * len(self.known))
 
+    @cached_property
+    def roles(self) -> Mapping[str, Role]:
+        return roles_of(self.terms.habits)
+
     # What is owed
 
     @cached_property
@@ -75,7 +80,12 @@ class QueueJudge(Model, Conventions):
 
     def breaches(self, history: Sequence[Operation], initial: Collection[State] | None = None) -> tuple[Guarantee, ...]:
         """Return the fewest guarantees whose waiver lets a history pass. Specific ones come first."""
-        kept = [guarantee for guarantee in reversed(GUARANTEES) if guarantee not in self.waived]
+        return self.breaches_among(GUARANTEES, history, initial)
+
+    def breaches_among(
+        self, suspects: Sequence[Guarantee], history: Sequence[Operation], initial: Collection[State] | None = None
+    ) -> tuple[Guarantee, ...]:
+        kept = [guarantee for guarantee in reversed(suspects) if guarantee not in self.waived]
         for size in range(len(kept)):
             for waivers in combinations(kept, size):
                 if final_states(self.waiving(waivers), history, initial):
@@ -85,7 +95,7 @@ class QueueJudge(Model, Conventions):
     def tested_by(self, states: Collection[State], operation: Operation) -> set[Guarantee]:
         call = operation.call
         is_end_of_drain = (ticket := presented_ticket(call)) and ticket.number >= FIRST_DRAIN_TICKET
-        if call.function not in ROLES or operation.result is INDETERMINATE or is_end_of_drain:
+        if call.function not in self.roles or operation.result is INDETERMINATE or is_end_of_drain:
             return set()
         aged = [self.after_time(state, operation.seconds) for state in states]
         allowed = [result for state in aged for _, result in self._steps(state, call)]
@@ -104,16 +114,20 @@ class QueueJudge(Model, Conventions):
         call = operation.call
         if operation.contended and self.excused(call, outcome.result):
             return False
-        if ROLES[call.function].answer is not Answer.YES_OR_NO:
+        if not self._can_refuse(call):
             return True
         habits = self.terms.habits
         return call.function in (habits.affirming if outcome.result is True else habits.refusing)
+
+    def _can_refuse(self, call: Call) -> bool:
+        role = self.roles[call.function]
+        return role.takes is Takes.TICKET or role.answer is Answer.YES_OR_NO
 
     # What to call
 
     @cached_property
     def operations(self) -> list[str]:
-        return [*self.terms.habits.roles, WAIT]
+        return [*self.roles, WAIT]
 
     @property
     def worlds(self) -> Sequence[Model]:
@@ -130,7 +144,7 @@ class QueueJudge(Model, Conventions):
         free = next(free_workers([state]))
         if not self.offers_tickets or free.number <= MAX_BUSY_WORKERS:
             yield claim(free)
-        for role in roles_of(terms):
+        for role in self.roles.values():
             if role.takes is not Takes.NOTHING:
                 yield from role.work(role, state.jobs, free) if self.offers_tickets else ()
             elif role is not CLAIM:
@@ -159,11 +173,12 @@ class QueueJudge(Model, Conventions):
         owes_all = all(len(self._debt(state)) == len(state.jobs) > 0 for state in states)
         return Drain(habits, tuple(pauses), frozenset(map(self._debt, states)), always_waits_long=not owes_all)
 
-    def _debt(self, state: State) -> frozenset[str]:
-        if NO_JOB_LOST in self._excused_in(state):
-            return frozenset()
+    def _debt(self, state: State) -> tuple[str, ...]:
+        excused = self._excused_in(state)
+        if NO_JOB_LOST in excused or (EQUAL_JOBS in excused and _has_equal_jobs(state.jobs)):
+            return ()
         lasting = [job for job in state.jobs if job.life_s > seconds_in(job.todo)]
-        return frozenset(job.name for job in lasting if self.terms.is_owed(job))
+        return tuple(job.name for job in lasting if self.terms.is_owed(job))
 
     # How to call
 
@@ -184,10 +199,13 @@ class QueueJudge(Model, Conventions):
         return TicketKind.PLAIN_DATA if self.terms.habits.tickets_travel else TicketKind.BOUND
 
     def answer_of(self, function: str) -> Answer:
-        return ROLES[function].answer if function in ROLES else Answer.AS_RETURNED
+        return self.roles[function].answer if function in self.roles else Answer.AS_RETURNED
 
     def usage_of(self, function: str) -> str:
-        return ROLES[function].usage
+        return self.roles[function].usage
+
+    def chosen_values(self, call: Call) -> Mapping[str, int]:
+        return {parameter: value.position for parameter, value in self.terms.values.of(call).items()}
 
     # What else is correct while other clients are active, or if a call is killed
 
@@ -201,16 +219,26 @@ class QueueJudge(Model, Conventions):
 
     def beside(self, state: State, call: Call) -> list[Step]:
         """A call may take effect and yet fail: in a later transaction, or in a retry after a lost response."""
-        failures = REFUSALS if presented_ticket(call) else (LOCKED,)
+        failures: tuple[object, ...] = (LOCKED,)
+        if presented_ticket(call):
+            failures = REFUSALS
+        elif call.function == CANCEL.name:  # but if it says no, the job must stay
+            failures = (ANY_ERROR,)
         afters = dict.fromkeys(after for after, _ in self._steps(state, call))
-        return [(after, failure) for after in afters for failure in failures]
+        steps: list[Step] = [(after, failure) for after in afters for failure in failures]
+        if call.function == PUT.name and not all(job.is_new for job in state.jobs):
+            steps += [(_without_new_delay(after), None) for after in afters]
+        return steps
 
     def between(self, state: State, call: Call) -> Sequence[State]:
-        """A call may end the lease before it marks the job as done."""
-        if call.function not in ROLES or ROLES[call.function].effect is not Effect.FINISHES:
-            return ()
-        held = [job for job in state.jobs if job.holder == presented_ticket(call) and job.is_held]
-        return [state._replace(jobs=with_job(state.jobs, job.released())) for job in held]
+        """A call may end the lease before it marks the job as done, or as cancelled."""
+        role = self.roles.get(call.function)
+        ending = []
+        if role and role.effect is Effect.FINISHES:
+            ending = [job for job in state.jobs if job.holder == presented_ticket(call)]
+        elif role is CANCEL and self.terms.habits.cancels_held_jobs:
+            ending = [job for job in state.jobs if job.name in call.arguments]
+        return [state._replace(jobs=with_job(state.jobs, job.released())) for job in ending if job.is_held]
 
     # The steps
 
@@ -225,11 +253,14 @@ class QueueJudge(Model, Conventions):
         return steps
 
     def _allowed_steps(self, state: State, call: Call) -> Iterator[Step]:
-        excused = self._excused_in(state)
+        excused_before = self._excused_in(state)
         for outcome in sorted(self._outcomes(state.jobs, call), key=lambda outcome: bool(outcome.breaks)):
+            event = triggers.event_of(state.jobs, call, outcome.result)
+            after = State(outcome.jobs, triggers.after_event(self.known, state.progress, event))
+            # The trigger of a missing fence is the late call, which may itself have the wrong result.
+            excused = excused_before | self._excused_in(after).intersection(FENCED)
             if not outcome.breaks or not excused.isdisjoint(outcome.breaks):
-                event = triggers.event_of(state.jobs, call, outcome.result)
-                yield State(outcome.jobs, triggers.after_event(self.known, state.progress, event)), outcome.result
+                yield after, outcome.result
 
     def _outcomes(self, jobs: Jobs, call: Call) -> Sequence[Outcome]:
         outcomes = self._known_outcomes.get((jobs, call))
@@ -239,14 +270,13 @@ class QueueJudge(Model, Conventions):
 
     def _all_outcomes(self, jobs: Jobs, call: Call) -> list[Outcome]:
         advanced = tuple(self.terms.advanced(job, call) for job in jobs)
-        if call.function not in ROLES:  # a wait or a restart
+        if call.function not in self.roles:  # a wait or a restart
             return [Outcome(advanced, None)]
-        role = ROLES[call.function]
-        outcomes = list(role.outcomes(self.terms, advanced, call))
-        if role.answer is Answer.YES_OR_NO:  # an exception is a refusal
-            return outcomes
-        afters = (jobs, *(outcome.jobs for outcome in outcomes if not outcome.breaks))
-        return outcomes + [Outcome(after, ANY_ERROR, (NO_EXCEPTIONS,)) for after in afters]
+        outcomes = list(self.roles[call.function].outcomes(self.terms, advanced, call))
+        if not self._can_refuse(call):  # otherwise an exception is a refusal
+            afters = (jobs, *(outcome.jobs for outcome in outcomes if not outcome.breaks))
+            outcomes += [Outcome(after, ANY_ERROR, (NO_EXCEPTIONS,)) for after in afters]
+        return list(map(_blaming_equal_jobs, outcomes))
 
     @cached_property
     def _known_steps(self) -> dict[tuple[State, Call], Sequence[Step]]:
@@ -255,6 +285,22 @@ class QueueJudge(Model, Conventions):
     @cached_property
     def _known_outcomes(self) -> dict[tuple[Jobs, Call], Sequence[Outcome]]:
         return {}
+
+
+def _without_new_delay(state: State) -> State:
+    """A put that has stalled during a wait may have read the clock before it."""
+    return state._replace(jobs=tuple(job._replace(delay_s=0) if job.is_new else job for job in state.jobs))
+
+
+def _has_equal_jobs(jobs: Jobs) -> bool:
+    return any(job.is_repeated for job in jobs)
+
+
+def _blaming_equal_jobs(outcome: Outcome) -> Outcome:
+    """Like a fence, ``EQUAL_JOBS`` stands for all that goes wrong after its cause."""
+    if outcome.breaks and _has_equal_jobs(outcome.jobs):
+        return outcome._replace(breaks=(*outcome.breaks, EQUAL_JOBS))
+    return outcome
 
 
 def free_workers(states: Collection[State]) -> Iterator[Ticket]:

@@ -16,19 +16,8 @@ MAX_STATED_ATTEMPTS = 100  # each attempt is really made
 class QueueGuarantees:
     """Checks a lease queue for what it owes to its callers. Use it as ``MODEL = QueueGuarantees()``.
 
-    The check file says which call plays which role, in functions that may be ``async``:
-
-    - ``open(path)`` returns a handle ``queue``. Each handle stands for one worker process.
-    - ``put(queue, job)`` adds a job, which is a short string.
-    - ``claim(queue)`` returns None, or a pair of that string and a *ticket*, which may be any object. It may wait for
-      a job, but not forever.
-    - ``ack(queue, ticket)`` marks the job as done.
-    - ``nack(queue, ticket)``, which is optional, gives the job back for another attempt.
-    - ``extend(queue, ticket)``, which is optional, renews the lease.
-    - ``sweep(queue)``, which is optional, does all periodic work, such as putting back expired jobs.
-
-    A function that takes a ticket returns a true value if the queue has accepted it, and None if the queue does not
-    say. Any other value, and any exception, is a refusal.
+    The check file says which call plays which role, in the functions ``open(path)``, ``put(queue, job)``,
+    ``claim(queue)`` and ``ack(queue, ticket)``. The manual's page on the guarantees has a table of all roles.
     """
 
     lease_s: float | None = None
@@ -38,7 +27,7 @@ class QueueGuarantees:
     expires_s: float | None = None
     """How many seconds after its put a job may vanish. Unless this is stated, a job that does is a warning."""
     waive: str | Collection[str] = ()
-    """The guarantees that the queue does not make. ``"fence"`` stands for ``stale-nack`` and ``stale-extend``."""
+    """The guarantees that the queue does not make. ``"fence"`` stands for those against a stale ticket."""
     require: str | Collection[str] = ()
     """``"stale-ack"`` turns on the one guarantee that is off by default."""
 

@@ -2,11 +2,14 @@
 
 Everything else follows from a declaration: how the function is validated and called, what the judge allows, the moves
 of the search, the races and kills, the rows of the table, and the line in a draft.
+
+A *further role* has a name of the user's choice. It gets the declaration that fits its measured effect.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from enum import Enum
+from functools import cache
 
 from fencepost.model.base import Call, Ticket
 from fencepost.model.conventions import Answer, Guarantee
@@ -15,21 +18,26 @@ from fencepost.model.queues.calls import JOB_NAMES, Calls
 from fencepost.model.queues.guarantees import (
     ACK_IS_FINAL,
     AS_STATED,
+    CANCEL_IS_FINAL,
     CRASH_USES_ATTEMPT,
+    EQUAL_JOBS,
     EXTEND_HOLDS,
     HOLDER_ACCEPTED,
     LEASE_ENDS,
     NO_EXCEPTIONS,
     NO_JOB_LOST,
+    NOT_EARLY,
     ONE_HOLDER,
     ONLY_WHAT_WAS_PUT,
     STALE_ACK,
     STALE_EXTEND,
     STALE_NACK,
+    STALE_REJECT,
 )
+from fencepost.model.queues.habits import Effect, FurtherRole, Habits
 from fencepost.model.queues.jobs import Jobs, Outcome
-from fencepost.model.queues.outcomes import Effect, UseOfTicket
 from fencepost.model.queues.terms import Terms
+from fencepost.model.queues.tickets import UseOfTicket
 
 
 class Takes(Enum):
@@ -79,12 +87,22 @@ class Role:
         return self.outcomes.effect if isinstance(self.outcomes, UseOfTicket) else None
 
     @property
+    def fence(self) -> Guarantee | None:
+        """What is broken if the role harms a holder with a late ticket."""
+        return self.outcomes.fence if isinstance(self.outcomes, UseOfTicket) else None
+
+    @property
     def usage(self) -> str:
         return f"write it like `def {self.name}({', '.join(self.takes.value)}): {self.example}`"
 
 
 def _with_a_new_job(role: Role, jobs: Jobs, _free: Ticket) -> Calls:
     return tuple(role(name) for name in JOB_NAMES[len(jobs) :][:1])
+
+
+def _with_each_job(role: Role, jobs: Jobs, _free: Ticket) -> Calls:
+    """A name does not say which of two equal jobs is meant."""
+    return tuple(role(job.name) for job in jobs if not (job.is_cancelled or job.is_repeated))
 
 
 def _if_a_job_waits(role: Role, jobs: Jobs, free: Ticket) -> Calls:
@@ -114,7 +132,7 @@ PUT = Role(
     answer=Answer.NOTHING,
     outcomes=outcomes.of_put,
     work=_with_a_new_job,
-    guarantees=(NO_EXCEPTIONS, NO_JOB_LOST),
+    guarantees=(NO_EXCEPTIONS, NO_JOB_LOST, NOT_EARLY, EQUAL_JOBS),
     remedies={NO_JOB_LOST: "give each job an id of its own, so that a new job replaces no other"},
     contract="add `job`, which is a short string.",
     example="queue.enqueue(job)",
@@ -143,7 +161,7 @@ ACK = Role(
     is_required=True,
     takes=Takes.TICKET,
     answer=Answer.YES_OR_NO,
-    outcomes=UseOfTicket(Effect.FINISHES),
+    outcomes=UseOfTicket(Effect.FINISHES, STALE_ACK),
     work=_with_each_ticket,
     guarantees=(HOLDER_ACCEPTED, ACK_IS_FINAL, STALE_ACK),
     remedies={
@@ -159,7 +177,7 @@ NACK = Role(
     is_required=False,
     takes=Takes.TICKET,
     answer=Answer.YES_OR_NO,
-    outcomes=UseOfTicket(Effect.RELEASES),
+    outcomes=UseOfTicket(Effect.RELEASES, STALE_NACK),
     work=_with_each_ticket,
     guarantees=(STALE_NACK, CRASH_USES_ATTEMPT),
     remedies={
@@ -174,7 +192,7 @@ EXTEND = Role(
     is_required=False,
     takes=Takes.TICKET,
     answer=Answer.YES_OR_NO,
-    outcomes=UseOfTicket(Effect.KEEPS),
+    outcomes=UseOfTicket(Effect.RENEWS, STALE_EXTEND),
     work=_with_each_ticket,
     guarantees=(EXTEND_HOLDS, STALE_EXTEND, LEASE_ENDS),
     remedies={
@@ -202,16 +220,50 @@ SWEEP = Role(
     example="queue.requeue_expired()",
     verbs=("sweep", "reap", "reclaim", "recover", "expired", "expire", "stale", "stalled", "timeouts"),
 )
+CANCEL = Role(
+    name="cancel",
+    is_required=False,
+    takes=Takes.JOB,
+    answer=Answer.YES_OR_NO,
+    outcomes=outcomes.of_cancel,
+    work=_with_each_job,
+    guarantees=(CANCEL_IS_FINAL,),
+    remedies={
+        NO_JOB_LOST: "change only the job that is named, and only if the function returns a true value",
+        ONE_HOLDER: "if a running job cannot be cancelled, leave it as it is",
+        HOLDER_ACCEPTED: "if a running job cannot be cancelled, leave it as it is; if it can, return a true value",
+    },
+    contract="if the queue can, withdraw the job that was put as `job`. Return True only if it will not be handed out.",
+    example="return queue.cancel(job)",
+    verbs=("cancel",),
+)
 
-ROLES = {role.name: role for role in (PUT, CLAIM, ACK, NACK, EXTEND, SWEEP)}
+ROLES = {role.name: role for role in (PUT, CLAIM, ACK, NACK, EXTEND, SWEEP, CANCEL)}
+
+REJECT = replace(ACK, name="reject", outcomes=UseOfTicket(Effect.FINISHES, STALE_REJECT), guarantees=(STALE_REJECT,))
+BY_EFFECT = {
+    Effect.FINISHES: REJECT,
+    Effect.RELEASES: NACK,
+    Effect.RENEWS: EXTEND,
+    Effect.KEEPS: replace(EXTEND, outcomes=UseOfTicket(Effect.KEEPS, STALE_EXTEND), guarantees=(HOLDER_ACCEPTED,)),
+}
+"""The declarations of the further roles, but for their names."""
 
 
-def roles_of(terms: Terms) -> list[Role]:
-    """Return the roles that a check file defines."""
-    return [ROLES[name] for name in terms.habits.roles]
+def roles_of(habits: Habits) -> dict[str, Role]:
+    """Return the roles that a check file defines, by their names."""
+    roles = [*(ROLES[name] for name in habits.roles), *map(_declaration_of, habits.further_roles)]
+    return {role.name: role for role in roles}
 
 
-def missing_role(guarantee: Guarantee, terms: Terms) -> Role | None:
-    """Return the role that a check file would need to define for a guarantee to be tried."""
-    owners = [role for role in ROLES.values() if guarantee in role.guarantees]
-    return None if any(role.name in terms.habits.roles for role in owners) else owners[0]
+@cache
+def _declaration_of(further: FurtherRole) -> Role:
+    answer = Answer.YES_OR_NO if further.has_answer else Answer.NOTHING
+    return replace(BY_EFFECT[further.effect], name=further.name, is_required=False, answer=answer)
+
+
+def missing_role(guarantee: Guarantee, habits: Habits) -> Role | None:
+    """Return a role that a check file would need to define for a guarantee to be tried."""
+    if any(guarantee in role.guarantees for role in roles_of(habits).values()):
+        return None
+    return next(role for role in (*ROLES.values(), REJECT) if guarantee in role.guarantees)

@@ -1,14 +1,15 @@
 """The terms on which one queue is judged: each number as the check file states it, or else as it was measured."""
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from fencepost.model.base import RESTART, WAIT, Call
-from fencepost.model.queues.calls import POLL, SWEEP, Calls, rounded, seconds_in, wait, without_step
+from fencepost.model.queues.calls import POLL, SWEEP, Calls, put, rounded, seconds_in, wait, without_step
 from fencepost.model.queues.habits import UNLIMITED, Habits
 from fencepost.model.queues.jobs import Job
 from fencepost.model.queues.options import QueueGuarantees
+from fencepost.model.queues.values import Values
 
 SURE_SHARE = 0.95  # of a lease or a life; calls take time, too, and a clock may count whole seconds
 SHORT_SHARE = 2 / 3  # a lease outlasts one short wait, but not two
@@ -22,6 +23,7 @@ TIMED_CLAIMS = 2  # after a later claim, the return of a job may take a long bac
 class Terms:
     options: QueueGuarantees
     habits: Habits
+    values: Values = field(default_factory=Values)
 
     # Time
 
@@ -38,6 +40,11 @@ class Terms:
     @property
     def life_s(self) -> float:
         return self.habits.life_s or self.options.expires_s or math.inf
+
+    def sure_delay_s(self, job: str) -> float:
+        """Return how long a new job is surely not due. A queue may round its times down to whole seconds."""
+        delay_s = self.values.delay_of(job)
+        return max(0, min(SURE_SHARE * delay_s, delay_s - 1))
 
     def short_wait(self, lease_s: float) -> Call:
         """Return a wait that a lease of this length outlasts once, but not twice."""
@@ -78,6 +85,7 @@ class Terms:
             todo=without_step(job.todo, call),
             way_back=job.way_back and without_step(job.way_back, call),
             until_due=self._due_after(job, call),
+            is_new=job.is_new and call.function in (put(job.name).function, POLL.function),
         )
         if call.function == WAIT:
             return job.aged(*call.arguments)
@@ -131,7 +139,7 @@ class Terms:
 
     def attempts_of(self, job: Job) -> float:
         """Return the lowest limit that can apply to a job, after what has happened to it."""
-        limits = [math.inf]
+        limits = [job.further_limit]
         if job.claims > job.failures:
             limits.append(self.crash_limit)
         if job.failures or job.used > job.claims:

@@ -1,0 +1,78 @@
+"""The checks of a file with ``QueueGuarantees``: all for its usual values, and a few for each other one."""
+
+from dataclasses import replace
+from functools import partial
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
+from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.queues.judges import judge_of
+from fencepost.gate.queues.situations import QueueExploration
+from fencepost.gate.queues.survey import Survey, measure_queue, search_queue
+from fencepost.gate.queues.table import table_of, warnings_of
+from fencepost.gate.queues.techniques import for_queue, for_value
+from fencepost.gate.registry import all_techniques, checks_in_order
+from fencepost.gate.results import Check, Result
+from fencepost.gate.runner.call_suite import CallSuite
+from fencepost.gate.runner.protocol import Ready
+from fencepost.gate.target.syntax import location_of
+from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.values import Value
+
+# The shares of the usual effort that another value gets.
+SEARCH_WITH_A_VALUE = 0.5
+RACES_WITH_A_VALUE = 0.2
+
+
+class QueueSuite(CallSuite):
+    """Measures the queue and searches it before the first check, unless another runner has."""
+
+    def _choose_techniques(self) -> list[Technique]:
+        self._survey = Survey.decode(self._settings.survey) if self._settings.survey else self._survey_all_values()
+        for warning in warnings_of(self._survey):
+            post(Topic.UNCHECKED, f"{location_of(self._target.module, 'MODEL')}: {warning}")
+
+        self._by_value: dict[str, tuple[QueueExploration, list[Technique]]] = {}
+        for other in self._survey.others:
+            exploration = other.exploration_of(self._target)
+            self._by_value[other.value] = (exploration, for_value(other, self._survey, exploration))
+        usual = self._survey.exploration_of(self._target)
+        self._target = usual.target
+        self._explorations = {(): usual}
+        return for_queue(all_techniques(self._target), self._survey, usual)
+
+    def describe(self) -> Ready:
+        ready = super().describe()
+        checks = list(ready.checks)
+        for value, (exploration, techniques) in self._by_value.items():
+            checks += [replace(check, value=value) for check in checks_in_order(techniques, exploration.target)]
+        return replace(ready, checks=checks, guarantees=table_of(self._survey), survey=self._survey.encode())
+
+    def run(self, check: Check) -> Result:
+        if not check.value:
+            return super().run(check)
+        exploration, techniques = self._by_value[check.value]
+        (technique,) = [each for each in techniques if each.name == check.technique]
+        effort = check.effort * (RACES_WITH_A_VALUE if technique.profile.injects_faults else SEARCH_WITH_A_VALUE)
+        report = self._run(technique.run, technique.profile, replace(check, effort=effort), exploration)
+        return self._confirmer.complete(report, check)
+
+    def _survey_all_values(self) -> Survey:
+        usual = self._survey_with(None, usual=None)
+        others = usual.terms.values.others if usual.findings else ()  # a call that hangs would hang for each
+        return replace(usual, others=[self._survey_with(value, usual) for value in others])
+
+    def _survey_with(self, value: Value | None, usual: Survey | None) -> Survey:
+        terms = judge_of(self._target).terms
+        judge = QueueJudge(replace(terms, values=replace(terms.values, chosen=value)))
+        unmeasured = Exploration(replace(self._target, model=judge))
+        measured = self._run(partial(measure_queue, usual), Profile(), Check("measure", part=""), unmeasured).result
+        if not measured.output:
+            message = f"cannot measure the queue: {measured.message}" if measured.finding else measured.message
+            raise ConfigError(f"{message} (with {value.label})" if value else message)
+
+        survey = Survey.decode(measured.output[0])
+        check = Check("search", part="", effort=self._settings.effort * (SEARCH_WITH_A_VALUE if value else 1))
+        searched = self._run(partial(search_queue, survey), Profile(), check, survey.exploration_of(self._target))
+        return Survey.decode(searched.result.output[0]) if searched.result.output else survey

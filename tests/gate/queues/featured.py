@@ -1,0 +1,204 @@
+"""Lease queues with further calls: a cancel, delays, unique jobs, settings, and more ways to use a ticket."""
+
+from tests.gate.queues.leased import Ordinary
+
+CANCEL = "def cancel(queue, job): return queue.cancel(job)"
+DELAYS = "def put(queue, job, delay_s=(0, 300)): queue.put(job, delay_s)"
+PRIORITIES = "def put(queue, job, *, priority=(0, 9)): queue.put(job, priority=priority)"
+
+
+def further(*names):
+    return "\n".join(f"def {name}(queue, ticket): return queue.{name}(ticket)" for name in names)
+
+
+def limits(cls):
+    return f"def open(path, limit=(0, 1)): return {cls.__name__}(path, limit)"
+
+
+class Featured(Ordinary):
+    reject_if = snooze_if = touch_if = Ordinary.held
+    cancel_if = "name = :name AND status = 'queued'"
+    running = "status = 'running'"
+    order = "worker DESC, id"
+
+    def __init__(self, path, limit=0):
+        super().__init__(path)
+        self.due += f" AND ({limit} = 0 OR (SELECT count(*) FROM jobs WHERE {self.running}) < {limit})"
+
+    def put(self, name, delay_s=0, priority=0):
+        """Until a job is claimed, its priority is in the column of its worker."""
+        sql = "INSERT INTO jobs (name, due, worker) VALUES (:name, :now + :delay_s, :priority)"
+        self.run(sql, name=name, delay_s=delay_s, priority=priority)
+
+    def cancel(self, name):
+        return self.run(f"UPDATE jobs SET status = 'cancelled' WHERE {self.cancel_if}", name=name).rowcount
+
+    def reject(self, job):
+        return self.run(f"UPDATE jobs SET status = 'dead' WHERE {self.reject_if}", job).rowcount
+
+    def bury(self, job):
+        """Return whether the job will be tried again."""
+        self.reject(job)
+        return False
+
+    def snooze(self, job):
+        changes = "status = 'queued', attempts = attempts - 1, due = :now + 500"
+        return self.run(f"UPDATE jobs SET {changes} WHERE {self.snooze_if}", job).rowcount
+
+    def touch(self, job):
+        return self.run(f"UPDATE jobs SET until = :now + 600 WHERE {self.touch_if}", job).rowcount
+
+    def retries(self, job):
+        return self.run("SELECT attempts - 1 FROM jobs WHERE id = :id", job).fetchone()[0]
+
+
+# Other correct designs
+
+
+class CancelsRunningJobs(Featured):
+    cancel_if = "name = :name AND status IN ('queued', 'running')"
+
+
+class CancelsInTwoSteps(Featured):
+    def cancel(self, name):
+        self.run("UPDATE jobs SET status = 'stopping', until = 0 WHERE name = :name AND status = 'running'", name=name)
+        sql = "UPDATE jobs SET status = 'cancelled' WHERE name = :name AND status IN ('queued', 'stopping')"
+        return self.run(sql, name=name).rowcount
+
+    def sweep(self):
+        self.run(f"UPDATE jobs SET status = {self.after_expiry} WHERE status = 'stopping' OR {self.expired}")
+
+
+class RetriesDeadLetters(Featured):
+    nack_if = "id = :id AND token = :token AND (status = 'running' OR status = 'dead' AND attempts < 3)"
+
+
+class UniqueWhileWaiting(Featured):
+    equal = "SELECT 1 FROM jobs WHERE name = :name AND status = 'queued'"
+
+    def put(self, name, delay_s=0):
+        sql = f"INSERT INTO jobs (name, due) SELECT :name, :now + :delay_s WHERE NOT EXISTS ({self.equal})"
+        return self.run(sql, name=name, delay_s=delay_s).rowcount
+
+
+class UniqueForever(UniqueWhileWaiting):
+    equal = "SELECT 1 FROM jobs WHERE name = :name"
+
+    def put(self, name):
+        if not super().put(name):
+            raise LookupError(name)
+
+
+# Mistakes that need no fault
+
+
+class RejectHasNoFence(Featured):
+    reject_if = "id = :id AND status = 'running'"
+
+
+class NoReleaseHasAFence(Featured):
+    nack_if = snooze_if = "id = :id AND status = 'running'"
+
+
+class TouchHasNoFence(Featured):
+    touch_if = "id = :id AND status = 'running'"
+
+
+class SweepRevivesCancelledJobs(CancelsRunningJobs):
+    expired = "status IN ('running', 'cancelled') AND until < :now"
+
+
+class NackRevivesCancelledJobs(CancelsRunningJobs):
+    nack_if = "id = :id AND token = :token AND status IN ('running', 'cancelled')"
+
+
+class RefusedCancelDropsARetry(Featured):
+    def cancel(self, name):
+        is_new = self.run("SELECT 1 FROM jobs WHERE name = :name AND attempts = 0", name=name).fetchall()
+        return super().cancel(name) and bool(is_new)
+
+
+class RemembersARefusedCancel(Featured):
+    due = f"{Featured.due} AND name NOT IN (SELECT name FROM jobs WHERE status = 'revoked')"
+
+    def cancel(self, name):
+        unknown = "NOT EXISTS (SELECT 1 FROM jobs WHERE name = :name)"
+        self.run(f"INSERT INTO jobs (name, status) SELECT :name, 'revoked' WHERE {unknown}", name=name)
+        return super().cancel(name)
+
+
+class HalvesDelays(Featured):
+    factor = 0.5
+
+    def put(self, name, delay_s):
+        super().put(name, self.factor * delay_s)
+
+
+class DelaysByMinutes(HalvesDelays):
+    factor = 60
+
+
+class DelaysForever(HalvesDelays):
+    factor = 10**6
+
+
+class NackWakesAll(Featured):
+    def nack(self, job):
+        self.run("UPDATE jobs SET due = 0 WHERE status = 'queued'")
+        return super().nack(job)
+
+
+class AcksByName(Featured):
+    ack_if = f"name = :name AND EXISTS (SELECT 1 FROM jobs WHERE {Featured.held})"
+
+
+class PutRestartsAnEqualJob(Featured):
+    def put(self, name):
+        sql = "UPDATE jobs SET status = 'queued' WHERE name = :name AND status != 'done'"
+        if not self.run(sql, name=name).rowcount:
+            super().put(name)
+
+
+class LimitCountsDeadJobs(Featured):
+    running = "status IN ('running', 'dead')"
+
+
+class UrgentJobEndsOthers(Featured):
+    """Only a job with the usual priority suffers, and only if an urgent one follows."""
+
+    def put(self, name, priority):
+        super().put(name, priority=priority)
+        self.run("DELETE FROM jobs WHERE status = 'queued' AND worker < :priority", priority=priority)
+
+
+# Mistakes that need a race or a fault
+
+
+class ChecksThenRejects(RejectHasNoFence):
+    def reject(self, job):
+        return self.run(f"SELECT 1 FROM jobs WHERE {self.held}", job).fetchall() and super().reject(job)
+
+
+class ChecksThenCancels(CancelsRunningJobs):
+    def cancel(self, name):
+        return self.run(f"SELECT 1 FROM jobs WHERE {Featured.cancel_if}", name=name).fetchall() and super().cancel(name)
+
+
+class NackRevivesACancelledJobForAMoment(CancelsRunningJobs):
+    def nack(self, job):
+        if self.run("UPDATE jobs SET status = 'queued' WHERE id = :id AND status = 'cancelled'", job).rowcount:
+            self.run("UPDATE jobs SET status = 'cancelled' WHERE id = :id", job)
+        return super().nack(job)
+
+
+class ChecksThenPuts(Featured):
+    def put(self, name):
+        if not self.run(UniqueWhileWaiting.equal, name=name).fetchall():
+            super().put(name)
+
+
+class DelaysInASecondStep(Featured):
+    def put(self, name, delay_s):
+        sql = "INSERT INTO jobs (name, due) VALUES (:name, :now)"
+        job_id = self.run(sql, name=name).lastrowid
+        self.run(f"UPDATE jobs SET due = due + {delay_s} WHERE id = {job_id}")

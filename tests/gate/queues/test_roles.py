@@ -1,0 +1,83 @@
+"""How the roles and the offered values of a check file are read."""
+
+import runpy
+from types import ModuleType
+
+import pytest
+
+from fencepost import Call, QueueGuarantees
+from fencepost.base.errors import ConfigError
+from fencepost.gate.target.functions import function_of
+from fencepost.gate.target.roles import terms_of
+from fencepost.model.queues.values import Values
+
+REQUIRED = """
+def open(path): pass
+def put(queue, job): pass
+def claim(queue): pass
+def ack(queue, ticket): pass
+"""
+
+
+@pytest.fixture
+def load(tmp_path):
+    def load(source):
+        path = tmp_path / "check.py"
+        path.write_text(REQUIRED + source)
+        module = ModuleType("check")
+        vars(module).update(runpy.run_path(str(path), run_name="check"))
+        return module, terms_of(module, QueueGuarantees())
+
+    return load
+
+
+@pytest.mark.parametrize(
+    ("source", "declared", "further"),
+    [
+        ("def fail(q, ticket, reason='x'): pass", [], ["fail"]),
+        ("def cancel(q, job): pass", ["cancel"], []),
+        ("def cancel(q, ticket): pass", [], ["cancel"]),
+        ("def cancel(q, job_id): pass", [], []),
+        ("def fail(q, ticket, reason): pass", [], []),
+        ("def _fail(q, ticket): pass", [], []),
+        ("def helper(q, ticket): pass\ndef nack(q, ticket): helper(q, ticket)", ["nack"], []),
+    ],
+)
+def test_the_second_parameter_makes_a_function_a_role(load, source, declared, further):
+    _, terms = load(source)
+    assert list(terms.habits.roles) == ["put", "claim", "ack", *declared]
+    assert [role.name for role in terms.habits.further_roles] == further
+
+
+def test_the_values_are_added_up_and_not_multiplied(load):
+    _, terms = load(
+        "def open(path, limit=(0, 1, 1), mode='x', lease=(5, [])): pass\n"
+        "def put(queue, job, delay_s=(300, None)): pass\n"
+        "def claim(queue, *, lease=(5, 'long')): pass\n"
+    )
+    values = terms.values
+    assert [value.label for value in values.usual] == ["limit=0", "open.lease=5", "delay_s=None", "claim.lease=5"]
+    assert [value.label for value in values.others] == ["limit=1", "open.lease=#2", "delay_s=300", "claim.lease='long'"]
+
+
+def test_a_call_gets_the_chosen_value_unless_its_job_is_plain(load):
+    module, terms = load("def put(queue, job, tag='x', delay_s=(0, 300), *, priority=(1, 9)): pass")
+    values = Values(terms.values.usual, chosen=terms.values.others[0])
+
+    def arguments(job):
+        chosen = {name: value.position for name, value in values.of(Call("put", (job,))).items()}
+        return function_of(module, "put").completed(["handle", job], chosen)[2:]
+
+    assert (arguments("a"), values.delay_of("a")) == (["x", 300, 1], 300)
+    assert (arguments("c"), values.delay_of("c")) == (["x", 0, 1], 0)
+
+
+def test_a_single_delay_is_checked_too(load):
+    assert load("def put(queue, job, delay_s=5): pass")[1].values.delay_of("a") == 5
+    assert load("def put(queue, job, delay_s=None): pass")[1].values == Values()
+
+
+@pytest.mark.parametrize("delay", ["-1", "'300'", "float('nan')", "10**6"])
+def test_a_delay_that_cannot_be_checked_is_refused(load, delay):
+    with pytest.raises(ConfigError, match="a delay must be None, or from 0 to 43200 seconds"):
+        load(f"def put(queue, job, delay_s=(0, {delay})): pass")
