@@ -1,7 +1,7 @@
 """The source code of the package for which a file is drafted."""
 
-import importlib.util
 import re
+import sys
 from functools import cached_property
 from pathlib import Path
 
@@ -15,7 +15,9 @@ class Package:
     @cached_property
     def location(self) -> Path | None:
         """The directory of a package, or the file of a module."""
-        spec = importlib.util.find_spec(self.name)
+        # importlib.util.find_spec would ask sys.modules first, where a package may have put an object without a spec.
+        specs = (finder.find_spec(self.name, None) for finder in sys.meta_path if hasattr(finder, "find_spec"))
+        spec = next(filter(None, specs), None)
         if spec and spec.submodule_search_locations:
             return Path(next(iter(spec.submodule_search_locations))).absolute()
         return Path(spec.origin).absolute() if spec and spec.has_location and spec.origin else None
