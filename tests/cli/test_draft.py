@@ -8,6 +8,7 @@ import pytest
 
 from fencepost.cli.drafts.classes import drafts_for_class
 from fencepost.cli.drafts.unfinished import BARRIER, UnfinishedDraft
+from tests.cli.drafting import failure_of, run_draft
 from tests.cli.errors import error_message
 from tests.cli.helpers import PLAIN_COMMAND, run
 
@@ -63,14 +64,10 @@ def get(box, newest=(True, False)):
 EXPECTED_NAME = "expected MODULE or MODULE:CLASS as in an import, such as shop.orders or diskcache:Cache"
 
 
-def draft(directory, class_name):
-    return run(directory, *PLAIN_COMMAND, "try", class_name)
-
-
 @pytest.mark.slow
 def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
-    process = draft(tmp_path, "box:Box")
+    process = run_draft(tmp_path, "box:Box")
     assert (process.returncode, process.stderr) == (0, "")
     assert (tmp_path / "check_box.py").read_text() == CHECK_BOX
     assert process.stdout.startswith(f"wrote check_box.py:\n\n{CHECK_BOX}\nresults without faults, by operation:\n")
@@ -103,7 +100,7 @@ class Notes:
 )
 def test_a_method_that_needs_a_generated_id_gets_it_from_another_operation(tmp_path, result, argument):
     (tmp_path / "notes.py").write_text(NOTES.replace("RESULT", result))
-    process = draft(tmp_path, "notes:Notes")
+    process = run_draft(tmp_path, "notes:Notes")
     assert (process.returncode, process.stderr) == (0, "")
     source = (tmp_path / "check_notes.py").read_text()
     assert f"def get(notes, add):\n    return notes.get({argument})\n" in source
@@ -133,7 +130,7 @@ class Leases:
 @pytest.mark.integration
 def test_a_method_that_needs_an_object_gets_it_from_the_operation_that_returns_its_type(tmp_path):
     (tmp_path / "leases.py").write_text(LEASES)
-    process = draft(tmp_path, "leases:Leases")
+    process = run_draft(tmp_path, "leases:Leases")
     assert "def end(leases, begin):\n    return leases.end(begin)\n" in (tmp_path / "check_leases.py").read_text()
     assert "after begin('a'), end(t1)" in process.stdout
 
@@ -157,7 +154,7 @@ class Jobs:
 @pytest.mark.integration
 def test_a_method_that_only_creates_the_file_with_example_values_gets_an_id(tmp_path):
     (tmp_path / "jobs.py").write_text(JOBS)
-    assert draft(tmp_path, "jobs:Jobs").returncode == 0
+    assert run_draft(tmp_path, "jobs:Jobs").returncode == 0
     assert "def remove(jobs, add):" in (tmp_path / "check_jobs.py").read_text()
 
 
@@ -165,7 +162,7 @@ def test_a_method_that_only_creates_the_file_with_example_values_gets_an_id(tmp_
 def test_an_existing_file_is_not_overwritten(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     (tmp_path / "check_box.py").write_text("mine")
-    message = error_message(draft(tmp_path, "box:Box"))
+    message = error_message(run_draft(tmp_path, "box:Box"))
     assert message == "check_box.py already exists; delete or rename it to generate a new one"
     assert (tmp_path / "check_box.py").read_text() == "mine"
 
@@ -183,8 +180,6 @@ def test_an_existing_file_is_not_overwritten(tmp_path):
         ),
         ("box:Nothing", "cannot import box:Nothing: AttributeError: module 'box' has no attribute 'Nothing'"),
         ("faulty:Box", "faulty.py:1: cannot import faulty:Box: ZeroDivisionError: division by zero"),
-        ("box.py:Box", f"invalid name 'box.py:Box'; {EXPECTED_NAME}"),
-        ("src/box:Box", f"invalid name 'src/box:Box'; {EXPECTED_NAME}"),
         (
             "box",
             (
@@ -195,10 +190,17 @@ def test_an_existing_file_is_not_overwritten(tmp_path):
         ("json:dumps", f"json:dumps is neither a module nor a class; {EXPECTED_NAME}"),
     ],
 )
-def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name, message):
+def test_an_unusable_class_gets_the_reason_and_no_file(tmp_path, name, message):
     (tmp_path / "box.py").write_text(BOX)
     (tmp_path / "faulty.py").write_text("1 / 0")
-    assert error_message(draft(tmp_path, name)) == message
+    assert failure_of(run_draft(tmp_path, name)) == message
+    assert list(tmp_path.glob("check_*")) == []
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("name", ["box.py:Box", "src/box:Box"])
+def test_an_invalid_name_gets_one_line_and_no_file(tmp_path, name):
+    assert error_message(run_draft(tmp_path, name)) == f"invalid name {name!r}; {EXPECTED_NAME}"
     assert list(tmp_path.glob("check_*")) == []
 
 
@@ -226,7 +228,7 @@ def test_an_unfinished_draft_runs_nothing_but_what_the_user_has_filled_in(tmp_pa
         return run(tmp_path, *PLAIN_COMMAND, "gate", path.name, "-k", "answers", "-n", "0")
 
     (tmp_path / "box.py").write_text(NEEDS_A_PATH_OBJECT)
-    process = draft(tmp_path, "box:Box")
+    process = run_draft(tmp_path, "box:Box")
     source = path.read_text()
     problem = "put() always raises AttributeError: 'str' object has no attribute 'write_text'"
     assert process.returncode == 2
@@ -234,6 +236,7 @@ def test_an_unfinished_draft_runs_nothing_but_what_the_user_has_filled_in(tmp_pa
     assert f"# {problem}\n# def put(box, text=('a', 'b')):\n" in source
     assert "# purge() was stopped" in source
     assert "def purge" not in source
+    assert "delete check_box.py and run: fencepost try --queue box:Box\n" in process.stdout
 
     (tmp_path / "imported").unlink()
     process = gate(source)
@@ -259,7 +262,7 @@ def test_a_draft_that_cannot_open_the_class_is_written_with_the_exception(tmp_pa
         "    def install(self): pass\n"
         "    def get(self): pass\n"
     )
-    process = draft(tmp_path, "box:Box")
+    process = run_draft(tmp_path, "box:Box")
     source = (tmp_path / "check_box.py").read_text()
     assert process.returncode == 2
     assert process.stdout.startswith("wrote check_box.py, which does not work yet; resolve each TODO")
@@ -327,6 +330,6 @@ def test_a_generator_that_raises_is_left_out(tmp_path):
         "    def get(self): return self.path.exists() and self.path.read_text()\n"
         "    def shares(self): yield 1 / 0\n"
     )
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "box:Box")
+    process = run_draft(tmp_path, "box:Box")
     assert process.returncode == 0, process.stdout
     assert "# - shares() returns an object that raises ZeroDivisionError" in process.stdout

@@ -9,8 +9,7 @@ from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.unfinished import unfinished_worker
 from fencepost.cli.drafts.workers import EXAMPLES, library_worker
 from fencepost.gate.runner import Runner
-from tests.cli.errors import error_message
-from tests.cli.helpers import PLAIN_COMMAND, run
+from tests.cli.drafting import failure_of, run_draft
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +17,7 @@ pytestmark = pytest.mark.slow
 def drafted(directory, source, name):
     """Return the draft for something in ``shop.py``, and the output of the command."""
     (directory / "shop.py").write_text(source)
-    process = run(directory, *PLAIN_COMMAND, "try", name)
+    process = run_draft(directory, name)
     assert (process.returncode, process.stderr) == (0, ""), process.stdout
     (path,) = directory.glob("check_*.py")
     with Runner(path) as runner:
@@ -67,7 +66,7 @@ def test_a_constructor_that_reaches_outside_is_refused(tmp_path):
         "    def __init__(self, path): pathlib.Path(__file__).with_name('state').write_text('new')\n"
         "    def get(self): pass\n"
     )
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
+    process = run_draft(tmp_path, "shop:Shop")
     assert process.returncode == 2
     assert f"open() was stopped, because it writes the file {tmp_path.resolve() / 'state'}" in process.stdout
     with pytest.raises(ConfigError, match="unfinished draft"):
@@ -293,7 +292,7 @@ def test_an_example_that_has_failed_cannot_be_imported(tmp_path, library):
 
 def test_a_worker_that_cannot_start_is_left_unfinished(tmp_path):
     (tmp_path / "shop.py").write_text(QUEUE.replace("INSERT INTO jobs", "INSERT INTO nowhere") + WITH_HANDLER)
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Queue")
+    process = run_draft(tmp_path, "shop:Queue")
     assert process.returncode == 2
     assert "no such table: nowhere" in process.stdout
     assert "# TODO: correct how the queue is created" in (tmp_path / "check_queue.py").read_text()
@@ -302,4 +301,4 @@ def test_a_worker_that_cannot_start_is_left_unfinished(tmp_path):
 def test_the_reason_why_a_submodule_cannot_be_imported_is_shown(tmp_path):
     (tmp_path / "shop").mkdir()
     (tmp_path / "shop" / "orders.py").write_text("from os import nothing")
-    assert "cannot import name 'nothing'" in error_message(run(tmp_path, *PLAIN_COMMAND, "try", "shop.orders"))
+    assert "cannot import name 'nothing'" in failure_of(run_draft(tmp_path, "shop.orders"))

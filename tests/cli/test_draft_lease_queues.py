@@ -1,8 +1,15 @@
 """``fencepost try`` finds the roles of a lease queue by making its calls."""
 
+import re
+import sys
+
 import pytest
 
+from fencepost.cli.drafts.roles import GUESSED_ROLES
+from fencepost.cli.drafts.template import FURTHER_FORMS, stub
 from fencepost.gate.runner import Runner
+from fencepost.model.queues.roles import ROLES
+from tests.cli.drafting import run_draft
 from tests.cli.helpers import PLAIN_COMMAND, run
 
 pytestmark = pytest.mark.slow
@@ -118,7 +125,7 @@ class Queue(Base):
 def draft(directory, source, status=0):
     """Return the file that the command writes, and its output. A finished file must work with the gate."""
     (directory / "shop.py").write_text(BASE + source)
-    process = run(directory, *PLAIN_COMMAND, "try", "shop:Queue")
+    process = run_draft(directory, "shop:Queue")
     assert (process.returncode, process.stderr) == (status, ""), process.stdout
     assert sorted(path.name for path in directory.iterdir()) == ["check_queue.py", "shop.py"]
     if status == 0:
@@ -129,8 +136,12 @@ def draft(directory, source, status=0):
 
 def test_each_role_goes_to_the_call_that_has_its_effect(tmp_path):
     source, output = draft(tmp_path, ORDINARY)
-    assert source == CHECK_QUEUE
-    assert output.startswith(f"wrote check_queue.py:\n\n{CHECK_QUEUE}")
+    functions = source
+    for comment in [*(stub(role) for role in ROLES.values() if role not in GUESSED_ROLES), FURTHER_FORMS]:
+        assert comment in source
+        functions = functions.replace(f"\n\n{comment}\n", "")
+    assert functions == CHECK_QUEUE
+    assert output.startswith(f"wrote check_queue.py:\n\n{source}")
     assert output.endswith("then run: fencepost gate check_queue.py\n")
 
 
@@ -153,7 +164,9 @@ def test_an_experiment_shows_that_a_vague_name_is_an_acknowledgement(tmp_path):
 
 
 def test_a_queue_without_leases_gets_an_ordinary_draft(tmp_path):
-    source, _ = draft(tmp_path, FIFO)
+    source, output = draft(tmp_path, FIFO)
+    assert "does not check the guarantees of a lease queue: a job that is not acknowledged does not come back" in output
+    assert output.endswith("delete check_queue.py and run: fencepost try --queue shop:Queue\n")
     assert "MODEL" not in source
     assert "def pop(queue):\n" in source
 
@@ -178,3 +191,53 @@ def test_a_queue_may_take_its_jobs_back_only_when_it_is_opened(tmp_path):
     source, _ = draft(tmp_path, ORDINARY.replace("    def requeue_stale(self): self._sweep()\n", recovers))
     assert "\ndef ack(queue, ticket):\n    return queue.complete(ticket)\n" in source
     assert "\ndef nack(queue, ticket):\n    return queue.fail(ticket)\n" in source
+
+
+DELAYS = """
+    def enqueue(self, payload):
+        self._db.execute("INSERT INTO jobs (body, until) VALUES (?, ?)", (payload, time.time() + 300))
+"""
+SWEEPS_IN_CLAIM = """
+    def _claim(self):
+        self._sweep()
+        return super()._claim()
+    requeue_stale = list_expired = None
+"""
+GRACE_PERIOD = """
+    def heartbeat(self, job):
+        is_live = self._db.execute("SELECT until > ? FROM jobs", (time.time(),)).fetchone()[0]
+        return is_live and self._lease(job.id, job.token, time.time() + 60)
+    def _sweep(self): self._db.execute("UPDATE jobs SET until = NULL WHERE until < ?", (time.time() - 60,))
+"""
+
+
+@pytest.mark.parametrize(
+    ("change", "sweeps"),
+    [(DELAYS, ["sweep"]), (DELAYS + SWEEPS_IN_CLAIM, []), (GRACE_PERIOD, ["sweep"])],
+    ids=["a sweep starts a delayed job", "a claim starts a delayed job", "a grace period"],
+)
+def test_the_roles_are_found_whenever_the_jobs_are_due(tmp_path, change, sweeps):
+    source, _ = draft(tmp_path, ORDINARY + change)
+    assert re.findall(r"^def (\w+)", source, re.MULTILINE) == ["open", "put", "claim", "ack", "nack", "extend", *sweeps]
+
+
+def test_a_call_that_only_looks_at_a_job_is_no_claim(tmp_path):
+    looks = """    def claim(self): return self._db.execute("SELECT body FROM jobs").fetchone()\n"""
+    _, output = draft(tmp_path, ORDINARY + looks, status=2)
+    assert "error: claim() returns the only job again although it is taken" in output
+
+
+def test_each_experiment_is_announced_although_there_is_no_terminal(tmp_path):
+    (tmp_path / "shop.py").write_text(BASE + ORDINARY)
+    lines = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Queue").stderr.splitlines()
+    assert lines[:3] == ["importing shop:Queue ...", "opening the queue ...", "trying queue.enqueue(job) as put() ..."]
+
+
+def test_a_search_that_runs_out_of_time_says_so(tmp_path):
+    (tmp_path / "shop.py").write_text(BASE + ORDINARY)
+    main = "from fencepost.cli import main; import fencepost.cli.drafts.lease_queues as queues"
+    program = f"{main}; queues.SEARCH_LIMIT_S = 0; raise SystemExit(main.main())"
+    process = run(tmp_path, sys.executable, "-c", program, "try", "shop:Queue")
+    assert process.returncode == 2
+    assert process.stdout.endswith("error: the time for trying calls has run out\n")
+    assert "# def put(queue, job):\n#     queue.enqueue(job)\n" in (tmp_path / "check_queue.py").read_text()

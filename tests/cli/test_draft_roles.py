@@ -32,6 +32,7 @@ def draft_of(name, *signatures, constructor="path"):
         ("SimpleMQ", ["sendMessage(body)", "receiveMessage(vt)", "deleteMessage(id)"], True, True),
         ("WorkQueue", ["add(item)", "reserve(pool)", "done(item)"], True, True),
         ("Queue", ["put(item)", "pop()", "remove(id)"], True, False),
+        ("Requests", ["add(text)", "get_next()", "complete(id)"], True, False),
         ("Todos", ["add(text)", "get_next()", "complete(id)"], True, False),
         ("Queue", ["put(item)", "get(block=True)", "task_done()"], False, False),
         ("Cache", ["put(key, value)", "get(key)", "delete(key)", "touch(key)"], False, False),
@@ -102,9 +103,10 @@ def test_the_template_explains_each_role_and_cannot_run(tmp_path):
     path = tmp_path / "check_jobs.py"
     source = QueueDraft(base).unfinished(ConfigError("no table")).source(path)
     path.write_text(source)
-    assert source.count("# TODO: ") == 1 + len(ROLES)
+    assert source.count("# TODO: ") == 1 + sum(role.is_required for role in ROLES.values())
+    assert [role for role in ROLES.values() if role.contract not in source.replace("\n# ", " ")] == []
     assert "\nMODEL = QueueGuarantees()\n" in source
     assert "# def ack(queue, ticket):\n#     return queue.complete(ticket)\n" in source
-    assert "# def sweep(queue):\n#     ...\n" in source
+    assert "# def sweep(queue):\n#     queue.requeue_expired()\n" in source
     with pytest.raises(NotImplementedError, match="unfinished draft"):
         runpy.run_path(str(path))

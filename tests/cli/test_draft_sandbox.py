@@ -11,7 +11,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Runner
 from fencepost.sandbox import kernel
-from tests.cli.helpers import PLAIN_COMMAND, run
+from tests.cli.drafting import run_draft
 
 pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
@@ -95,7 +95,7 @@ def test_each_function_that_reaches_outside_is_left_out_with_the_reason(tmp_path
     (tmp_path / "cleanup.py").write_text(f"{PREAMBLE}os.remove(REAL / 'report')")
     with socket.create_server(("127.0.0.1", 0)) as server:
         (tmp_path / "shop.py").write_text(f"{PREAMBLE}SERVER = {server.getsockname()}{SHOP}{methods}")
-        process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
+        process = run_draft(tmp_path, "shop:Shop")
         server.settimeout(0)
         with pytest.raises(BlockingIOError):
             server.accept()
@@ -119,7 +119,7 @@ class Shop:
 
 def test_a_function_that_seems_to_create_the_tables_is_stopped_too(tmp_path, real):
     (tmp_path / "shop.py").write_text(PREAMBLE + INSTALLS)
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
+    process = run_draft(tmp_path, "shop:Shop")
     assert process.returncode == 0, process.stdout
     draft = (tmp_path / "check_shop.py").read_text().replace("\n#   ", " ")
     assert f"# - install() was stopped, because it writes the file {real}/" in draft
@@ -157,7 +157,7 @@ class Queue:
 @pytest.mark.parametrize("moment", ["constructor", "producer", "worker"])
 def test_a_worker_that_reaches_outside_is_left_unfinished(tmp_path, real, moment):
     (tmp_path / "shop.py").write_text(f"{PREAMBLE}MOMENT = {moment!r}{QUEUE}")
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Queue")
+    process = run_draft(tmp_path, "shop:Queue")
     assert process.returncode == 2
     assert f"the worker was stopped, because it writes the file {real}/" in process.stdout
     with pytest.raises(ConfigError, match="unfinished draft"):
@@ -174,7 +174,7 @@ class Shop:
 
 def test_the_server_of_a_stopped_process_ends_with_it(tmp_path):
     (tmp_path / "shop.py").write_text(ON_REDIS)
-    process = run(tmp_path, *PLAIN_COMMAND, "try", "shop:Shop")
+    process = run_draft(tmp_path, "shop:Shop")
     (pid,) = re.findall(r"shop\.py\.(\d+)", process.stdout)
     with contextlib.suppress(psutil.NoSuchProcess):
         assert psutil.Process(int(pid)).status() == psutil.STATUS_ZOMBIE

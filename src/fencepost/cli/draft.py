@@ -1,4 +1,7 @@
-"""``fencepost try MODULE[:CLASS]``: writes a first check file, runs it once, and says what is left to fill in."""
+"""``fencepost try MODULE[:CLASS]``: writes a first check file, runs it once, and says what is left to fill in.
+
+With ``--queue``, it only writes the template for a lease queue, which is also the way out of a draft that fails.
+"""
 
 import contextlib
 import importlib
@@ -8,6 +11,7 @@ import re
 import sys
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from types import ModuleType
@@ -15,18 +19,22 @@ from typing import TypeVar
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox
-from fencepost.base.text import printable_lines
+from fencepost.base.text import one_line, printable_lines
 from fencepost.cli.drafts.classes import drafts_for_class
 from fencepost.cli.drafts.draft import Draft
-from fencepost.cli.drafts.lease_queues import QueueDraft, write_queue_draft
+from fencepost.cli.drafts.lease_queues import NoQueueFound, QueueDraft, UnfinishedQueue, write_queue_draft
 from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.progress import print_progress
 from fencepost.cli.drafts.repair import write_working_draft
+from fencepost.cli.drafts.roles import QUEUE_NAME
+from fencepost.cli.drafts.template import template
+from fencepost.cli.drafts.time_limit import time_limit
 from fencepost.cli.drafts.unfinished import UnfinishedDraft, unfinished_worker
 from fencepost.cli.drafts.workers import is_example, library_worker, runs_jobs, workers_for_class
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import DraftOptions
-from fencepost.gate.report.draft import draft_lines, print_progress, unfinished_line, worker_lines
+from fencepost.gate.report.draft import draft_lines, unfinished_line, worker_lines
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.target.source import import_error
 from fencepost.storage.guard.policy import Policy
@@ -34,36 +42,125 @@ from fencepost.storage.guard.policy import Policy
 NAME = re.compile(r"\w+(\.\w+)*(:\w+(\.\w+)*)?")
 EXPECTED_NAME = "expected MODULE or MODULE:CLASS as in an import, such as shop.orders or diskcache:Cache"
 MAX_DRAFTS = 6  # each one that fails costs seconds
+SECOND_CHOICE_LIMIT_S = 60  # for an ordinary draft of a queue, whose methods often wait for a job or for a worker
 
 T = TypeVar("T")
 
 
 def run(options: DraftOptions) -> int:
     name = options.name
-    if not NAME.fullmatch(name) or name.partition(":")[0].endswith(".py"):
+    is_valid = NAME.fullmatch(name) and not name.partition(":")[0].endswith(".py")
+    if not is_valid and (name or not options.queue):
         raise ConfigError(f"invalid name {name!r}; {EXPECTED_NAME}")
+    if options.queue:
+        _write_template(name)
+        return 0
     sys.path.insert(0, "")  # the module may be in the current directory; the draft has to import it, too
     sys.dont_write_bytecode = True
     with guarded(replace(options.policy, is_sandboxed=True)) as inbox:
-        package = Package(name.partition(":")[0])
-        subject, workers = _examine(name, package)
-        title = subject.__name__ if isinstance(subject, type) else name.partition(":")[0].rpartition(".")[2]
-        path = Path(f"check_{title.lower()}.py")
-        if path.exists():
-            raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
-        try:
-            if subject and not library_worker(package) and (queue := write_queue_draft(subject, path, package, inbox)):
-                lines = _queue_lines(queue, path)
-            elif workers:
-                lines = _first_working(workers, lambda source: _write_worker(source, path, options.policy))
-            else:
-                lines = _write_check_file(subject, path, package, inbox)
-        except UnfinishedDraft as unfinished:
-            path.write_text(unfinished.source(path), encoding="utf-8")
-            print(unfinished_line(path))
-            raise unfinished.error(path) from None
-        print(*lines, sep="\n")
+        _draft(name, options.policy, inbox)
     return 0
+
+
+def _draft(name: str, policy: Policy, inbox: Inbox) -> None:
+    """Write a draft and print the report. If that fails, offer the best start that there is, and raise the error."""
+    package = Package(name.partition(":")[0])
+    try:
+        subject, workers = _examine(name, package)
+    except Exception as error:
+        _fall_back(name, package, error)
+        raise
+    path = _path_for(subject.__name__ if isinstance(subject, type) else name.partition(":")[0])
+    _require_new(path)
+    try:
+        lines = _write(name, subject, workers, path, package, policy, inbox)
+    except UnfinishedDraft as unfinished:
+        path.write_text(unfinished.source(path), encoding="utf-8")
+        print(unfinished_line(path))
+        if not isinstance(unfinished, UnfinishedQueue):
+            print(_template_hint(name, in_place_of=path))
+        raise unfinished.error(path) from None
+    except Exception as error:  # even after a bug of ours
+        _fall_back(name, package, error)
+        raise
+    print(*lines, sep="\n")
+
+
+def _write(
+    name: str,
+    subject: type | ModuleType | None,
+    workers: list[str],
+    path: Path,
+    package: Package,
+    policy: Policy,
+    inbox: Inbox,
+) -> list[str]:
+    """Write the first kind of file that works, and return the report."""
+    is_named_queue = QUEUE_NAME.search(name) is not None
+    has_candidates = False
+    reason = "the calls of a known queue library are not guessed"
+    if subject and not library_worker(package):
+        try:
+            return _queue_lines(write_queue_draft(subject, path, package, inbox), path)
+        except NoQueueFound as failure:
+            has_candidates = failure.has_candidates
+            reason = str(failure)
+    if workers:
+        return _first_working(workers, lambda source: _write_worker(source, path, policy))
+    if not (is_named_queue or has_candidates):
+        return _write_check_file(subject, path, package, inbox)
+    print_progress(f"found no lease queue ({reason}); trying an ordinary draft")
+    if is_named_queue:
+        lines = _write_in_place_of_queue(partial(_write_check_file, subject, path, package, inbox), path, reason)
+    else:
+        lines = _write_check_file(subject, path, package, inbox)
+    remark = one_line(f"this draft does not check the guarantees of a lease queue: {reason}")
+    return [*lines, "", remark, _template_hint(name, in_place_of=path)]
+
+
+def _write_in_place_of_queue(write: Callable[[], list[str]], path: Path, reason: str) -> list[str]:
+    """Write an ordinary draft, or raise ``ConfigError``. A queue's author prefers the template to an unfinished one."""
+    try:
+        with time_limit(SECOND_CHOICE_LIMIT_S):
+            return write()
+    except UnfinishedDraft as unfinished:
+        error = unfinished.error(path)
+    except ConfigError as failure:
+        error = failure
+    message = f"found no lease queue ({reason}), and an ordinary draft does not work either: {error}"
+    raise ConfigError(message, error.program)
+
+
+def _fall_back(name: str, package: Package, error: Exception) -> None:
+    """Write the template if the name suggests a queue, and otherwise say how to get it."""
+    # Without a package, the name is probably misspelled, and a file would be in the way of the next attempt.
+    if QUEUE_NAME.search(name) and package.location and not _path_for(name).exists():
+        print("the draft has failed; falling back to the template")
+        _write_template(name, str(error) if isinstance(error, ConfigError) else f"{type(error).__name__}: {error}")
+    else:
+        print(f"the draft has failed; {_template_hint(name)}")
+
+
+def _write_template(name: str, problem: str = "") -> None:
+    path = _path_for(name or "queue")
+    _require_new(path)
+    path.write_text(template(name, problem), encoding="utf-8")
+    print(f"wrote {path}, the template for a lease queue; resolve each TODO in it, then run: fencepost gate {path}")
+
+
+def _template_hint(name: str, in_place_of: Path | None = None) -> str:
+    steps = f"delete {in_place_of} and run" if in_place_of else "run"
+    return f"to start from the template for a lease queue, {steps}: fencepost try --queue {name}"
+
+
+def _path_for(name: str) -> Path:
+    """Return the file for a module or a class, which is named after the last part of that name."""
+    return Path(f"check_{re.split('[.:]', name)[-1].lower()}.py")
+
+
+def _require_new(path: Path) -> None:
+    if path.exists():
+        raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
 
 
 def _examine(name: str, package: Package) -> tuple[type | ModuleType | None, list[str]]:
@@ -71,6 +168,7 @@ def _examine(name: str, package: Package) -> tuple[type | ModuleType | None, lis
     worker = library_worker(package)
     if worker and (name == package.name or package.imports("django.db")):  # Django needs settings for an import
         return None, [worker]
+    print_progress(f"importing {name}")
     try:
         found = _resolve(name)
     except (Exception, SystemExit) as error:  # noqa: BLE001 - an import can raise anything

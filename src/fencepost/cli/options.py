@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self, TypeVar
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.config import ProjectConfig
 from fencepost.findings.data_layers import DataLayer
 from fencepost.gate.report.options import ReportOptions
@@ -84,12 +85,15 @@ class DraftOptions:
     """The options of ``fencepost try``."""
 
     name: str
-    """``MODULE`` or ``MODULE:CLASS``"""
+    """``MODULE`` or ``MODULE:CLASS``. With ``queue``, it may be empty."""
+    queue: bool
     policy: Policy
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
-        return cls(name=arguments.name, policy=_policy(arguments))
+        if arguments.name is None and not arguments.queue:
+            raise ConfigError("MODULE[:CLASS] is missing; name the code to check, or pass --queue for a template")
+        return cls(name=arguments.name or "", queue=arguments.queue, policy=_policy(arguments))
 
 
 @dataclass(frozen=True, kw_only=True)

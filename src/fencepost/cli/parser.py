@@ -167,7 +167,9 @@ def _add_explain_arguments(parser: Parser) -> None:
 
 
 def _add_draft_arguments(parser: Parser) -> None:
-    parser.add_argument("name", metavar="MODULE[:CLASS]", help="what to check, e.g. diskcache:Cache, shop.orders or rq")
+    add = parser.add_argument
+    add("name", nargs="?", metavar="MODULE[:CLASS]", help="what to check, e.g. diskcache:Cache, shop.orders or rq")
+    add("--queue", action="store_true", help="only write the template for a lease queue; import and run nothing")
 
 
 def _add_file_argument(parser: Parser) -> None:
@@ -273,7 +275,8 @@ COMMANDS = (
         help="generate a draft check file for a class, a module or a job queue",
         description="Generate a draft check file for a class, a module of functions or a job queue, "
         "and run it once without faults.",
-        epilog="Exit status: 0 the draft works, 2 it is unfinished or could not be written.",
+        epilog="Exit status: 0 the draft works, or --queue has written the template, "
+        "2 the draft is unfinished or could not be written.",
     ),
     Command(
         name="explore",

@@ -5,5 +5,6 @@ from signatures and names. The command runs the drafts in that order, and keeps 
 does, ``unfinished`` turns the likeliest one into a file for the user to finish.
 
 A lease queue is recognized first. ``roles`` guesses its calls, and ``lease_queues`` chooses among them by
-``experiments``.
+``experiments``, which use the gate's measurements (``claims``, ``effects``). What it cannot find stays a comment of the
+``template``, which is also all that ``--queue`` writes.
 """

@@ -1,115 +1,89 @@
-"""Calls the functions of a draft in the sandbox, on a new storage each time, and gives up on a call within seconds."""
+"""Runs an experiment on a queue's draft in the sandbox and on a new storage, and gives up on a call within seconds."""
 
 import contextlib
 import time
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox, Topic
 from fencepost.base.text import one_line, shorten
-from fencepost.gate.engine.calling import MESSAGE_WIDTH, TIME_BETWEEN_CALLS_S
+from fencepost.gate.engine.calling import MESSAGE_WIDTH
+from fencepost.gate.engine.clients import OpenErrors
 from fencepost.gate.engine.draft_sandbox import SandboxedCalls, take_stops
 from fencepost.gate.engine.fork import Fork, confine_to
-from fencepost.gate.engine.loops import EventLoops
-from fencepost.gate.runner.loading import read_source
-from fencepost.gate.target.environment import prepared_environment
-from fencepost.gate.target.loader import load_target
-from fencepost.gate.target.setup import declared_setup
+from fencepost.gate.engine.session import Session
+from fencepost.gate.runner.loading import loaded_target
+from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
+from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.judge import QueueJudge
+from fencepost.model.queues.options import QueueGuarantees
+from fencepost.model.queues.roles import Role
+from fencepost.model.queues.terms import Terms
 from fencepost.storage.scratch import scratch_directory
+from fencepost.storage.sqlite.interceptor import SqliteInterceptor
 
 CALL_LIMIT_S = 3
 OPEN_LIMIT_S = 10  # it may create the tables
 POLL_S = 0.1
-REAL_SLEEP_S = 0.001
 
 T = TypeVar("T")
 
 
-class CallFailed(ConfigError):
-    """A function of the draft has raised an exception, which is the ``__cause__``."""
+class OutOfTime(ConfigError):
+    """The deadline of all experiments has passed, which says nothing about the call that was tried."""
 
 
-class Client:
-    """One handle on the storage. It exists only in the fork of an experiment, which it puts into the sandbox."""
+class _AnnouncedCalls(SandboxedCalls):
+    """Sends the name of each function before it is called, so that the parent can tell which one hangs."""
 
-    def __init__(self, target: Target, address: str, pipe: Connection) -> None:
-        self._target = target
-        self._address = address
+    def __init__(self, pipe: Connection, sqlite: SqliteInterceptor) -> None:
+        super().__init__("open", pipe, sqlite)
         self._pipe = pipe
-        self._clock = target.instruments.clock
-        self._activity = SandboxedCalls("open", pipe, target.instruments.sqlite)
-        self._loops = EventLoops(self._clock, self._activity, has_connections=lambda: False)
-        if setup := declared_setup(target.module):
-            self._call(setup.name, OPEN_LIMIT_S, address)
-        self._handle = self._call("open", OPEN_LIMIT_S, address)
 
-    def call(self, function: str, *arguments: object) -> Any:
-        """Call a function of the draft with the handle, or raise ``CallFailed``."""
-        return self._call(function, CALL_LIMIT_S, self._handle, *arguments)
-
-    def reopen(self) -> None:
-        """Get a new handle, as a worker does that starts later."""
-        self._handle = self._call("open", OPEN_LIMIT_S, self._address)
-
-    def wait(self, seconds: float) -> None:
-        """Let simulated time pass."""
-        self._clock.advance(seconds)
-
-    def _call(self, function: str, limit_s: float, *arguments: object) -> Any:
-        self._pipe.send((function, limit_s))
-        self.wait(TIME_BETWEEN_CALLS_S)
-        try:
-            with self._clock.skipping_sleeps(REAL_SLEEP_S), self._activity.running(f"{function}()"):
-                return self._loops.resolve(getattr(self._target.module, function)(*arguments))
-        except (Exception, SystemExit) as error:
-            description = f"{type(error).__name__}: {shorten(one_line(str(error)), MESSAGE_WIDTH)}"
-            raise CallFailed(f"{function}() raised {description}") from error
+    @contextlib.contextmanager
+    def running(self, call: str, *, on_reused_handle: bool = False) -> Iterator[None]:
+        self._pipe.send((call.partition("(")[0], None))
+        with super().running(call, on_reused_handle=on_reused_handle):
+            yield
 
 
 class Experiments:
-    """Runs experiments on an imported draft. None begins after ``deadline``, which is by ``time.monotonic``."""
+    """Runs experiments on a loaded draft, until ``deadline``, which is by ``time.monotonic``."""
 
-    def __init__(self, target: Target, directory: Path, inbox: Inbox, deadline: float) -> None:
+    def __init__(self, target: Target, inbox: Inbox, deadline: float) -> None:
         self._target = target
-        self._directory = directory
         self._inbox = inbox
         self._deadline = deadline
         self._stops: dict[str, str] = {}
 
-    def run(self, source: str, experiment: Callable[[Client], T]) -> T:
-        """Add ``source`` to the draft in a fork, and return the result of the experiment, or raise ``ConfigError``."""
-        if time.monotonic() > self._deadline:
-            raise ConfigError("the time for trying calls has run out")
-        with self._target.instruments.clock.frozen(), scratch_directory() as scratch:
-            self._target.storage.restore(self._directory, None)
-            with Fork(partial(self._run_in_fork, source, experiment, scratch)) as fork:
-                return cast(T, self._result_of(fork))
-
-    def _run_in_fork(self, source: str, experiment: Callable[[Client], T], scratch: Path, pipe: Connection) -> None:
-        """Send the name and the time limit of each call, and then None and the result."""
-        confine_to(scratch)
-        exec(source, vars(self._target.module))  # noqa: S102 - imports and definitions that Fencepost has generated
-        with self._target.instruments.watching(lock_timeout_ms=None, sql_follows_clock=True):
-            client = Client(self._target, self._target.storage.address(self._directory), pipe)
-            pipe.send((None, experiment(client)))
+    def run(self, source: str, roles: Collection[Role], experiment: Callable[[Session], T]) -> T:
+        """Return the result of an experiment, or raise ``ConfigError``. The source defines the roles, in a fork."""
+        habits = Habits(roles=tuple(role.name for role in roles))
+        target = replace(self._target, model=QueueJudge(Terms(QueueGuarantees(), habits)))
+        with scratch_directory() as scratch, Fork(partial(_run_in_fork, target, source, experiment, scratch)) as fork:
+            return cast(T, self._result_of(fork))
 
     def _result_of(self, fork: Fork) -> object:
         function = "open"
         limit_s = OPEN_LIMIT_S
         while self._responds_within(fork, limit_s):
+            if time.monotonic() > self._deadline:
+                raise OutOfTime("the time for trying calls has run out")
             message = fork.receive()
             if message is None:
                 action = self._stops.popitem()[1] if self._stops else "exits the process"
                 raise ConfigError(f"{function}() was stopped, because it {action}")
             if message[0] is None:
                 return message[1]
-            function, limit_s = message
+            function = message[0]
+            limit_s = OPEN_LIMIT_S if function == "open" else CALL_LIMIT_S
         raise ConfigError(f"{function}() does not return within {limit_s} s")
 
     def _responds_within(self, fork: Fork, limit_s: float) -> bool:
@@ -124,10 +98,30 @@ class Experiments:
         return False
 
 
+def _run_in_fork(
+    target: Target, source: str, experiment: Callable[[Session], object], scratch: Path, pipe: Connection
+) -> None:
+    """Send a pair for each call, which begins with its name, and then None and the result."""
+    confine_to(scratch)
+    exec(source, vars(target.module))  # noqa: S102 - imports and definitions that Fencepost has generated
+    target.storage.restore(scratch / STORAGE_DIRECTORY, None)  # this may start a server, which the sandbox would forbid
+    try:
+        with Session(target, scratch, _AnnouncedCalls(pipe, target.instruments.sqlite)) as session:
+            session.clients.report_open_errors_as(OpenErrors.CONFIG_ERRORS)  # no faults are injected here
+            result = experiment(session)
+    except ConfigError as error:
+        if error.function:  # its line and its remedy are about a file that the user has written
+            raise ConfigError(f"{error.function}() {error.reason}") from None
+        raise
+    except Exception as error:  # noqa: BLE001 - the engine passes on whatever the handle's close() raises
+        description = f"{type(error).__name__}: {shorten(one_line(str(error)), MESSAGE_WIDTH)}"
+        raise ConfigError(f"the experiment raised {description}") from None
+    pipe.send((None, result))
+
+
 @contextlib.contextmanager
 def experiments_on(path: Path, inbox: Inbox, deadline: float) -> Iterator[Experiments]:
-    """Start the storage of a draft, and import it. It needs no more than ``open``."""
+    """Start the storage of a draft, import it, and run its setup."""
     uuid.getnode()  # forks inherit the result; otherwise uuid1() may start a program, which the sandbox forbids
-    source = read_source(path)
-    with prepared_environment(source, database="", undo_patches=True) as environment:
-        yield Experiments(load_target(source, environment), environment.import_directory, inbox, deadline)
+    with loaded_target(path) as target:
+        yield Experiments(target, inbox, deadline)

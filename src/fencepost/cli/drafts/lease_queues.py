@@ -1,32 +1,30 @@
 """Drafts the check file of a lease queue, which has a function for each role of ``QueueGuarantees``.
 
-Names only suggest the calls (``roles``). A call gets its role if it has the right effect on a real job. A claim returns
-what was put. That job comes back when its lease has ended, sooner after a nack, later after an extend, and never after
-an ack.
+Names only suggest the calls (``roles``). A call gets its role if it has the right effect on a real job. A claim and a
+sweep must let the gate measure the habits of the queue. Those then tell what a call with a ticket does (``effects``).
 """
 
-import itertools
-import math
 import re
-import sqlite3
 import time
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox
-from fencepost.base.text import shorten
-from fencepost.cli.drafts.classes import constructions, draft_with_placeholders, import_of
-from fencepost.cli.drafts.draft import PLACEHOLDER, Draft, function_source, preamble
-from fencepost.cli.drafts.experiments import CallFailed, Client, Experiments, experiments_on
+from fencepost.cli.drafts.claims import READER, ClaimReader, Shape, marking_put, searching_claim
+from fencepost.cli.drafts.classes import constructions, draft_with_placeholders
+from fencepost.cli.drafts.draft import PLACEHOLDER, Draft, preamble
+from fencepost.cli.drafts.effects import verify_claim, verify_effect, verify_put
+from fencepost.cli.drafts.experiments import Experiments, OutOfTime, experiments_on
 from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.progress import print_progress
 from fencepost.cli.drafts.repair import forget_modules
 from fencepost.cli.drafts.roles import (
-    HANDLE,
+    GUESSED_ROLES,
     WORKER_NAME,
     Parts,
     calls_for,
@@ -34,40 +32,31 @@ from fencepost.cli.drafts.roles import (
     is_surely_lease_queue,
     may_be_lease_queue,
 )
-from fencepost.cli.drafts.unfinished import OPEN_TODO, UnfinishedDraft, comment, commented_out
-from fencepost.gate.engine.calling import MESSAGE_WIDTH
-from fencepost.gate.report.draft import print_progress
+from fencepost.cli.drafts.template import MODEL_IMPORT, queue_body, queue_header, role_function, stub
+from fencepost.cli.drafts.unfinished import OPEN_TODO, UnfinishedDraft, commented_out, without_line_numbers
+from fencepost.gate.engine.session import Session
+from fencepost.gate.queues.measurement import measure
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.model.conventions import Answer
+from fencepost.model.queues.habits import Habits
 from fencepost.model.queues.roles import ACK, CLAIM, EXTEND, NACK, PUT, ROLES, SWEEP, Role, Takes
 
-SEARCH_LIMIT_S = 20
-JOB = "first-job"
-TIMES_S: tuple[float, ...] = (0, *(2**power for power in range(18)))
-"""When to look for a job after its claim. The last time is after more than a day."""
-NEVER = math.inf
-MAX_DEPTH = 3  # of a part of a ticket, as in claimed[0].body['name']
-
-HEADER = '''\
-"""A Fencepost check file for the lease queue {name}.
-
-open() returns the queue, and every other function has a role in QueueGuarantees.
-"""'''
+SEARCH_LIMIT_S = 60  # one measurement on a server can take ten seconds
 
 T = TypeVar("T")
 
 
-@dataclass
-class _Shape:
-    """What a claim returns. The first two fields are source code that selects a part of it."""
+class NoQueueFound(Exception):
+    """The code has no calls that work as a lease queue, and its names leave open whether it is one."""
 
-    payload: str = ""
-    condition: str = ""
-    """The part that is false if there is no job."""
-    parts: dict[str, str] = field(default_factory=dict)
-    error: str = ""
-    """The class of the exception that is raised instead if there is no job."""
-    error_import: str = ""
+    def __init__(self, reason: str, *, has_candidates: bool) -> None:
+        super().__init__(reason)
+        self.has_candidates = has_candidates
+        """Whether there is a call with a fitting name for each required role."""
+
+
+class UnfinishedQueue(UnfinishedDraft):
+    """The template, with the roles that work and a guess at the others."""
 
 
 @dataclass
@@ -96,39 +85,33 @@ class QueueDraft:
 
     @property
     def source(self) -> str:
-        return f"{HEADER.format(name=self.base.name)}\n\n{self._body(is_finished=True)}"
+        return f"{queue_header(self.base.name)}\n\n{self._body(is_finished=True)}"
 
-    def unfinished(self, problem: ConfigError) -> UnfinishedDraft:
-        return UnfinishedDraft(problem, HEADER.format(name=self.base.name), self._body(is_finished=False), skipped={})
+    def unfinished(self, problem: ConfigError) -> UnfinishedQueue:
+        return UnfinishedQueue(problem, queue_header(self.base.name), self._body(is_finished=False), skipped={})
 
     def _body(self, *, is_finished: bool) -> str:
-        sections = [self.base.opener if PUT in self.functions else f"{OPEN_TODO}\n{self.base.opener}"]
+        opening = [self.base.opener if PUT in self.functions else f"{OPEN_TODO}\n{self.base.opener}"]
         if self.base.setup:
-            sections.append(self.base.setup if PUT in self.functions else commented_out(self.base.setup))
-        for role in ROLES.values():
-            if role in self.functions:
-                sections.append(self.functions[role])
-            elif role in self.problems or not is_finished:
-                sections.append(self._todo(role))
-        text = "\n\n\n".join(sections)
-        imports = [*self.base.imports, *self.imports, *_tools(text), "from fencepost import QueueGuarantees"]
-        return f"{preamble(imports, self.base.argument)}\n\nMODEL = QueueGuarantees()\n\n\n{text}\n"
+            opening.append(self.base.setup if PUT in self.functions else commented_out(self.base.setup))
+        guessed = self.problems if is_finished else GUESSED_ROLES
+        sections = {role: self._stub_with_guess(role) for role in guessed} | self.functions
+        imports = [*self.base.imports, *self.imports, *_tools("\n".join([*opening, *sections.values()])), MODEL_IMPORT]
+        return queue_body(preamble(imports, self.base.argument), "\n\n\n".join(opening), sections)
 
-    def _todo(self, role: Role) -> str:
-        """Return the likeliest function as a comment, since the gate would call it without a sandbox."""
-        lines = [comment(f"TODO: {role.contract}")]
-        if role in self.problems:
-            lines.append(comment(f"This guess does not work: {self.problems[role]}"))
-        call = next(calls_for(role, self.base, self.parts_for(role)), PLACEHOLDER)
-        function = _claim(call, _Shape(".payload")) if role is CLAIM else _function(role, call)
-        return "\n".join([*lines, commented_out(function)])
+    def _stub_with_guess(self, role: Role) -> str:
+        call = next(calls_for(role, self.base, self.parts_for(role)), None)
+        if call is None:
+            return stub(role)
+        guess = Shape(".payload").claim(call) if role is CLAIM else _function(role, call)
+        return stub(role, guess, str(self.problems.get(role, "")))
 
     def parts_for(self, role: Role) -> Parts:
         return (self.parts or {"": ""}) if role.takes is Takes.TICKET else {}
 
 
-def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, inbox: Inbox) -> QueueDraft | None:
-    """Write the file for a lease queue, or raise ``UnfinishedDraft``. Return None for any other code."""
+def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, inbox: Inbox) -> QueueDraft:
+    """Write the file for a lease queue. Raise ``UnfinishedQueue`` if it surely is one, and else ``NoQueueFound``."""
     failures: list[tuple[QueueDraft, ConfigError]] = []
     deadline = time.monotonic() + SEARCH_LIMIT_S
     for draft in map(QueueDraft, filter(may_be_lease_queue, drafts_with_openers(subject))):
@@ -141,28 +124,38 @@ def write_queue_draft(subject: type | ModuleType, path: Path, package: Package, 
             failures.append((draft, error))
         else:
             return draft
-        has_right_opener = CLAIM in draft.functions and not draft.base.setup  # a setup may store nothing
+        has_right_opener = CLAIM in draft.functions
         if has_right_opener or time.monotonic() > deadline:
             break
     if isinstance(subject, type) and not constructions(subject):
         base, problem = draft_with_placeholders(subject)
-        failures.append((QueueDraft(base), problem))
-    for draft, problem in sorted(failures, key=lambda failure: -len(failure[0].functions)):
+        if may_be_lease_queue(base):
+            failures.append((QueueDraft(base), problem))
+    raise _best_of(failures, path)
+
+
+def _best_of(failures: list[tuple[QueueDraft, ConfigError]], path: Path) -> UnfinishedQueue | NoQueueFound:
+    """Return the outcome of the draft that has come furthest."""
+    if not failures:
+        return NoQueueFound("no calls were recognized as put, claim and ack", has_candidates=False)
+    failures = sorted(failures, key=lambda failure: -len(failure[0].functions))
+    for draft, problem in failures:
         if is_surely_lease_queue(draft.base):
-            raise draft.unfinished(problem)
-    return None
+            return draft.unfinished(problem)
+    return NoQueueFound(without_line_numbers(str(failures[0][1]), path), has_candidates=True)
 
 
 def _write(draft: QueueDraft, path: Path, package: Package, inbox: Inbox, deadline: float) -> None:
-    base = draft.base
-    path.write_text("\n".join([preamble(base.imports, base.argument), base.opener, base.setup]), encoding="utf-8")
-    print_progress("trying the calls of the queue")
+    # The file must load before its roles are known. Each experiment replaces those that it calls.
+    idle = {role: role_function(role, "pass") for role in ROLES.values() if role.is_required}
+    path.write_text(QueueDraft(draft.base, idle).source, encoding="utf-8")
+    print_progress("opening the queue")
     forget_modules(package)
     with experiments_on(path, inbox, deadline) as experiments:
         _Search(draft, experiments).run()
     path.write_text(draft.source, encoding="utf-8")
     forget_modules(package)
-    with loaded_target(path):  # this validates the roles, and that the setup stores something
+    with loaded_target(path):  # this validates the roles
         pass
 
 
@@ -172,20 +165,17 @@ class _Search:
     def __init__(self, draft: QueueDraft, experiments: Experiments) -> None:
         self._draft = draft
         self._experiments = experiments
-        self._back_at_s = NEVER  # when a job comes back if its worker does nothing
-        self._needs_restart = False  # whether only open() takes a job back
+        self._put_call = ""
+        self._habits = Habits(roles=())
+        self._shape = Shape("")
 
     def run(self) -> None:
         """Raise ``ConfigError`` if a required role stays open."""
-        self._experiments.run("", lambda _client: None)  # no role is to blame if open() fails
+        self._run({}, lambda _session: None)  # no role is to blame if open() fails
         self._require(PUT, self._try_put)
         self._require(CLAIM, self._try_claim)
-        if not self._find(SWEEP, self._try_sweep):
-            self._back_at_s = self._run({}, partial(_time_of_return, has_sweep=False))
-        if self._back_at_s == NEVER:
-            self._needs_restart = True
-            if self._run({}, partial(_time_of_return, has_sweep=False, reopens=True)) == NEVER:
-                raise ConfigError("a job that is not acknowledged does not come back within a day; write sweep()")
+        if self._habits.after_crash is None:
+            raise ConfigError("a job that is not acknowledged does not come back; write sweep()")
         self._require(ACK, partial(self._try_on_ticket, ACK))
         self._find(NACK, partial(self._try_on_ticket, NACK))
         self._find(EXTEND, partial(self._try_on_ticket, EXTEND))
@@ -201,8 +191,12 @@ class _Search:
             if PLACEHOLDER in call:
                 draft.problems.setdefault(role, ConfigError(f"{role}() needs an argument that cannot be guessed"))
                 continue
+            print_progress(f"trying {call} as {role}()")
             try:
                 draft.functions[role] = attempt(call)
+            except OutOfTime as error:
+                draft.problems[role] = error
+                break
             except ConfigError as error:
                 draft.problems.setdefault(role, error)
             else:
@@ -210,130 +204,59 @@ class _Search:
                 return True
         return False
 
-    def _run(self, functions: Mapping[Role, str], experiment: Callable[[Client], T]) -> T:
-        source = "\n".join((self._draft.functions | dict(functions)).values())
-        return self._experiments.run("\n".join([*self._draft.imports, *_tools(source), source]), experiment)
+    def _run(self, functions: Mapping[Role, str], experiment: Callable[[Session], T]) -> T:
+        """Run an experiment with the roles that work, and these."""
+        functions = {**self._draft.functions, **functions}
+        source = "\n".join(functions.values())
+        source = "\n".join([*self._draft.imports, *_tools(source), source])
+        return self._experiments.run(source, functions.keys(), experiment)
 
     def _try_put(self, call: str) -> str:
         function = _function(PUT, call)
-        self._run({PUT: function}, lambda client: client.call(PUT.name, JOB))
+        self._run({PUT: function}, verify_put)
+        self._put_call = call
         return function
 
     def _try_claim(self, call: str) -> str:
-        shape = self._run({CLAIM: _function(CLAIM, call)}, _shape_of_claim)
-        self._draft.parts = shape.parts
-        self._draft.imports = [shape.error_import] if shape.error_import else []
-        return _claim(call, shape)
+        """Also find the sweep, without which a claim may never get a delayed job."""
+        self._draft.problems.pop(SWEEP, None)  # that may have been the fault of another claim
+        if not self._find(SWEEP, partial(self._try_sweep, call)):
+            self._measure(call, {})
+        self._draft.parts = self._shape.parts
+        self._draft.imports = [self._shape.error_import] if self._shape.error_import else []
+        return self._shape.claim(call)
 
-    def _try_sweep(self, call: str) -> str:
+    def _try_sweep(self, claim_call: str, call: str) -> str:
         function = _function(SWEEP, call)
-        self._back_at_s = self._run({SWEEP: function}, partial(_time_of_return, has_sweep=True))
-        if self._back_at_s == NEVER:
+        self._measure(claim_call, {SWEEP: function})
+        if self._habits.after_crash is None or self._habits.sweeps_in_open:
             raise ConfigError("sweep() does not bring back a job whose lease has ended")
         return function
 
+    def _measure(self, claim_call: str, sweep: Mapping[Role, str]) -> None:
+        functions = {PUT: marking_put(self._put_call), CLAIM: searching_claim(claim_call), **sweep}
+        self._habits, self._shape = self._run(functions, _habits_and_shape)
+
     def _try_on_ticket(self, role: Role, call: str) -> str:
         function = _function(role, call)
-        # An extend comes at the last time at which the lease was seen to last, so that it makes a difference.
-        at_s = self._back_at_s // 2 if role is EXTEND and not self._needs_restart else 0
-        has_sweep = SWEEP in self._draft.functions
-        reopens = self._needs_restart and role is ACK  # a restart would hide the effect of a nack
-        experiment = partial(_time_of_return, has_sweep=has_sweep, reopens=reopens, role=role, at_s=at_s)
-        back_at_s = self._run({role: function}, experiment)
-        if back_at_s == self._back_at_s and not reopens:
-            raise ConfigError(f"{role}() does not change when the job comes back")
-        if (back_at_s == NEVER) != (role is ACK):
-            raise ConfigError(f"the job {'never comes' if back_at_s == NEVER else 'comes'} back after {role}()")
-        if role is EXTEND and back_at_s < self._back_at_s:
-            raise ConfigError("extend() shortens the lease")
+        self._run({role: function}, partial(verify_effect, self._habits, role))
         return function
 
 
-def _shape_of_claim(client: Client) -> _Shape:
-    """Put a job, and claim twice: once to find it, and once to see what happens if there is none."""
-    client.call(PUT.name, JOB)
-    claimed = client.call(CLAIM.name)
-    payload = _payload_in(claimed)
-    if payload is None:
-        raise ConfigError(f"claim() does not return the job that was put, but {shorten(repr(claimed), MESSAGE_WIDTH)}")
-    shape = _Shape(payload, parts={accessor: name for accessor, name, _ in _parts(claimed)})
+def _habits_and_shape(session: Session) -> tuple[Habits, Shape]:
+    reader = vars(session.target.module)[READER] = ClaimReader()
     try:
-        nothing = client.call(CLAIM.name)
-    except CallFailed as failure:
-        error = type(failure.__cause__)
-        shape.error = error.__name__
-        shape.error_import = "" if error.__module__ == "builtins" else import_of(error)
-        return shape
-    for accessor, _, value in _parts(nothing):  # it may be (None, None), which is true
-        if payload.startswith(accessor) and not value:
-            return replace(shape, condition=accessor)
-    raise ConfigError(f"claim() returns {shorten(repr(nothing), MESSAGE_WIDTH)} although the only job is taken")
-
-
-def _payload_in(claimed: object) -> str | None:
-    """Return the source that gets the job from the result of a claim, such as ``.body.decode()``."""
-    for accessor, _, value in _parts(claimed):
-        if isinstance(value, str) and value == JOB:
-            return accessor
-        if isinstance(value, bytes) and value == JOB.encode():
-            return f"{accessor}.decode()"
-    return None
-
-
-def _parts(whole: object) -> Iterator[tuple[str, str, object]]:
-    """Yield the source that selects each part of an object, its name and its value, from the outside in."""
-    level: list[tuple[str, str, object]] = [("", "", whole)]
-    for _ in range(MAX_DEPTH + 1):
-        yield from level
-        level = [(outer + inner, name, part) for outer, _, value in level for inner, name, part in _members(value)]
-
-
-def _members(value: Any) -> list[tuple[str, str, object]]:
-    if isinstance(value, Mapping | sqlite3.Row):
-        return [(f"[{key!r}]", key, part) for key, part in dict(value).items() if isinstance(key, str)]
-    if isinstance(value, list | tuple) and not hasattr(value, "_fields"):
-        return [(f"[{index}]", "", part) for index, part in enumerate(value)]
-    names = [name for source in ("_fields", "__dict__", "__slots__") for name in getattr(value, source, ())]
-    public = [name for name in names if name.isidentifier() and not name.startswith("_")]
-    return [(f".{name}", name, getattr(value, name, None)) for name in public]
-
-
-def _time_of_return(
-    client: Client, *, has_sweep: bool, reopens: bool = False, role: Role | None = None, at_s: float = 0
-) -> float:
-    """Put a job and claim it, call ``role`` after ``at_s``, and return when the job can be claimed again."""
-    client.call(PUT.name, JOB)
-    claimed = client.call(CLAIM.name)
-    if not claimed:
-        raise ConfigError("claim() does not always find the job that was put")
-    for previous_s, time_s in itertools.pairwise((0, *TIMES_S)):
-        client.wait(time_s - previous_s)
-        if role and time_s == at_s:
-            answer = client.call(role.name, claimed[1])
-            if answer is not None and not answer:
-                raise ConfigError(f"{role}() returns {answer!r} for a job that was just claimed")
-        if reopens:
-            client.reopen()
-        if has_sweep:
-            client.call(SWEEP.name)
-        if client.call(CLAIM.name):
-            return time_s
-    return NEVER
+        habits = measure(session)
+    except ConfigError:
+        reader.raise_if_unreadable()  # the gate would only say that the claim returns nothing
+        raise
+    verify_claim(habits, session)
+    return habits, reader.shape(habits.empty_error)
 
 
 def _function(role: Role, call: str) -> str:
     """Return the source of a function that only makes this call."""
-    body = call if role.answer is Answer.NOTHING else f"return {call}"
-    return function_source(f"{role}({', '.join(role.takes.value)})", body)
-
-
-def _claim(call: str, shape: _Shape) -> str:
-    """Return the source of the function ``claim``. Its ticket is all that the call returns."""
-    if shape.error:
-        taking = ["try:", f"    ticket = {call}", f"except {shape.error}:", "    return None"]
-    else:
-        taking = [f"ticket = {call}", f"if not ticket{shape.condition}:", "    return None"]
-    return function_source(f"claim({HANDLE})", *taking, f"return ticket{shape.payload}, ticket")
+    return role_function(role, call if role.answer is Answer.NOTHING else f"return {call}")
 
 
 def _tools(source: str) -> list[str]:

@@ -11,13 +11,13 @@ from fencepost.base.text import counted
 from fencepost.cli.drafts.draft import Draft
 from fencepost.cli.drafts.linking import Linker, Steps
 from fencepost.cli.drafts.package import Package
+from fencepost.cli.drafts.progress import print_progress
 from fencepost.cli.drafts.unfinished import unfinished_check_file
 from fencepost.gate.engine.draft_sandbox import post_stop, take_stops
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.inference.inferred import InferredModel
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.report.answers import answer_table, distinct_answers
-from fencepost.gate.report.draft import print_progress
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.model.base import Raised
 

@@ -27,7 +27,10 @@ from fencepost.cli.drafts.modules import drafts_for_module
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument, server_of
 from fencepost.gate.target.source import WORD
-from fencepost.model.queues.roles import ACK, CLAIM, NACK, PUT, ROLES, SWEEP, VAGUE_ACKS, Role
+from fencepost.model.queues.roles import ACK, CLAIM, EXTEND, NACK, PUT, SWEEP, VAGUE_ACKS, Role
+
+GUESSED_ROLES = (PUT, CLAIM, ACK, NACK, EXTEND, SWEEP)
+"""The roles for which a draft has an experiment. Any other stays as the template has it."""
 
 HANDLE = "queue"
 LEASE_S = 30
@@ -37,7 +40,7 @@ CLEAR_CLAIMS = {"claim", "dequeue", "lease", "reserve"}
 FILLERS = {"as", "change", "item", "job", "lease", "mark", "message", "next", "one", "set", "task", "timeout"}
 """The words that a name may have besides its verb, as in ``claim_next_job``. That of a sweeper may have any."""
 LEASE_WORDS = {"ack", "acknowledge", "claim", "heartbeat", "lease", "nack", "requeue", "visibility", "vt"}
-QUEUE_NAME = re.compile("que|mq|broker", re.IGNORECASE)
+QUEUE_NAME = re.compile(r"queue|que\b|mq|broker", re.IGNORECASE)  # but not "request" or "query"
 
 URL_NAMES = {"conn_string", "connection_string", "conninfo"}
 PAYLOADS = ("job", "{'name': job}", "job.encode()")
@@ -112,7 +115,7 @@ def methods_for(role: Role, draft: Draft) -> list[Method]:
 
 def may_be_lease_queue(draft: Draft) -> bool:
     """Return whether an experiment is worthwhile, as for a class with ``put(item)``, ``pop()`` and ``delete(id)``."""
-    return all(methods_for(role, draft) for role in ROLES.values() if role.is_required)
+    return all(methods_for(role, draft) for role in GUESSED_ROLES if role.is_required)
 
 
 def is_surely_lease_queue(draft: Draft) -> bool:

@@ -35,14 +35,18 @@ class UnfinishedDraft(Exception):
 
     def error(self, path: Path) -> ConfigError:
         """Return the problem, with the reason for each skipped operation, which may be its real cause."""
-        details = [_without_line_numbers(line, path) for line in self._problem.program]
+        details = [without_line_numbers(line, path) for line in self._problem.program]
         details += [one_line(f"{name}() {reason}") for name, reason in self._skipped.items()]
-        return ConfigError(_without_line_numbers(str(self._problem), path), details)
+        return ConfigError(without_line_numbers(str(self._problem), path), details)
 
     def source(self, path: Path) -> str:
         """Return the text to save at ``path``."""
-        explanation = comment(f"This draft does not work yet: {self.error(path)}")
-        return f"{self._docstring}\n\n{explanation}\n{BARRIER}\n\n{self._body}"
+        return barred(self._docstring, f"This draft does not work yet: {self.error(path)}", self._body)
+
+
+def barred(docstring: str, explanation: str, body: str) -> str:
+    """Return the text of a file that cannot be imported until the user has finished it."""
+    return f"{docstring}\n\n{comment(explanation)}\n{BARRIER}\n\n{body}"
 
 
 def unfinished_check_file(draft: Draft, problem: ConfigError) -> UnfinishedDraft:
@@ -76,7 +80,7 @@ def commented_out(source: str) -> str:
     return textwrap.indent(source, "# ")
 
 
-def _without_line_numbers(text: str, path: Path) -> str:
+def without_line_numbers(text: str, path: Path) -> str:
     """Remove the draft's line numbers from a message or a traceback, since the lines move in the unfinished file."""
     name = re.escape(path.name)
     return re.sub(rf'{name}:\d+: |(?<={name}"), line \d+', "", text)
