@@ -31,3 +31,11 @@ def ack(consumer, message):
 
 def nack(consumer, message):  # as a worker does when it stops
     consumer.requeue([message])
+
+
+def reject(consumer, ticket):  # this makes a dead letter
+    consumer.nack(ticket)
+
+
+def extend(consumer, _message):  # a busy worker still polls for delayed jobs
+    consumer.broker.do_fetch("jobs.DQ", 1)

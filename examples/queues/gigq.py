@@ -42,3 +42,7 @@ def sweep(worker):
 def nack(worker, job):
     status = JobStatus.PENDING if job["attempts"] < job["max_attempts"] else JobStatus.FAILED
     worker._complete_job(job["id"], job["execution_id"], status)
+
+
+def cancel(worker, job):
+    return any(worker.queue.cancel(each["id"]) for each in worker.queue.list_jobs() if each["name"] == job)

@@ -34,3 +34,7 @@ def nack(_q, message):
 
 def sweep(q):  # by default, only every tenth call does anything
     q.channel.qos.restore_visible(interval=1)
+
+
+def reject(_q, ticket):
+    ticket.reject()

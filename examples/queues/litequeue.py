@@ -11,8 +11,8 @@ def open(path):
     return LiteQueue(path)
 
 
-def put(q, job):
-    q.put(job)
+def put(q, job, unique=(False, True)):
+    q.put(job, idempotency_key=job if unique else None)
 
 
 def claim(q):
@@ -29,3 +29,7 @@ def nack(q, message):
 
 def sweep(q):
     q.retry_expired(30)
+
+
+def reject(q, ticket):
+    return q.mark_failed(ticket.message_id, claim_id=ticket.claim_id)

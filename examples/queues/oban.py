@@ -28,8 +28,8 @@ async def close(q):
     await q._pool.close()
 
 
-async def put(q, job):
-    await q.insert_jobs([Job(worker=job, max_attempts=3)])
+async def put(q, job, delay_s=(0, 300)):
+    await q.insert_jobs([Job(worker=job, max_attempts=3, scheduled_in=delay_s or None)])
 
 
 async def claim(q):
@@ -50,3 +50,19 @@ async def nack(q, job):
 async def sweep(q):
     await q.rescue_jobs(300)
     await q.stage_jobs(100, ["default"])
+
+
+async def reject(q, ticket):  # the job returns Cancel
+    return bool(await q.ack_jobs([AckAction(ticket, "cancelled")]))
+
+
+async def snooze(q, ticket):  # the job returns Snooze
+    return bool(await q.ack_jobs([AckAction(ticket, "scheduled", attempt_change=-1, schedule_in=17)]))
+
+
+async def cancel(q, job):  # `Oban.cancel_many_jobs` returns this count, and asks a running job to stop
+    for each in await q.all_jobs(["available", "scheduled", "retryable", "executing"]):
+        if each.worker == job:
+            count, _running = await q.cancel_many_jobs([each.id])
+            return count == 1
+    return False

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from persistqueue import Empty, SQLiteAckQueue
+from persistqueue import Empty, SQLiteAckQueue, UniqueAckQ
 
 from fencepost import QueueGuarantees
 
@@ -10,8 +10,8 @@ MODEL = QueueGuarantees()
 ALONE = True
 
 
-def open(path):
-    return SQLiteAckQueue(path)
+def open(path, unique=(False, True)):
+    return UniqueAckQ(path) if unique else SQLiteAckQueue(path)
 
 
 def put(q, job):  # it knows an item by its identity, which equal strings can share
@@ -30,3 +30,7 @@ def ack(q, item):
 
 def nack(q, item):
     return q.nack(item) is not None
+
+
+def reject(q, ticket):
+    return q.ack_failed(ticket) is not None

@@ -20,8 +20,8 @@ def open(url):
     return PGMQueue(conn_string=url, init_extension=False)
 
 
-def put(q, job):
-    q.send("jobs", {"name": job})
+def put(q, job, delay_s=(0, 300)):
+    q.send("jobs", {"name": job}, delay=delay_s or None)
 
 
 def claim(q):
@@ -38,3 +38,7 @@ def nack(q, id):
 
 def extend(q, id):
     return q.set_vt("jobs", id, 30) is not None
+
+
+def archive(q, ticket):
+    return q.archive("jobs", ticket)

@@ -26,8 +26,9 @@ async def close(q):
     await q.driver._connection.close()
 
 
-async def put(q, job):
-    await q.enqueue("work", job.encode())
+async def put(q, job, delay_s=(0, 300), unique=(False, True)):
+    key = job if unique else None
+    await q.enqueue("work", job.encode(), execute_after=timedelta(seconds=delay_s), dedupe_key=key, on_conflict="skip")
 
 
 async def ack(q, job):
@@ -42,6 +43,17 @@ async def extend(q, job):
     await q.update_heartbeat([job.id])
 
 
-async def claim(q):
-    for job in await q.dequeue(1, {"work": EntrypointExecutionParameter(0)}, uuid4(), None, timedelta(seconds=30)):
+async def claim(q, limit=(0, 1)):
+    for job in await q.dequeue(1, {"work": EntrypointExecutionParameter(limit)}, uuid4(), None, timedelta(seconds=30)):
         return job.payload.decode(), job
+
+
+async def hold(q, ticket):  # as its worker does with on_failure="hold"
+    await q.log_jobs([(ticket, "failed", None)])
+
+
+async def cancel(q, job):
+    for each in await q.browse_queue(statuses=["queued", "picked"]):
+        if each.payload.decode() == job:
+            return await q.mark_job_as_cancelled([each.id])
+    return False

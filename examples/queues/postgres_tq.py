@@ -1,5 +1,7 @@
 """postgres-tq 1.2.1: PostgreSQL. A refused `reschedule` raises."""
 
+from datetime import UTC, datetime, timedelta
+
 from postgrestq import TaskQueue
 
 import fencepost
@@ -22,8 +24,9 @@ def close(q):
     q.pool.close()
 
 
-def put(q, job):
-    q.add({"name": job}, lease_timeout=30)
+def put(q, job, delay_s=(0, 300)):
+    start = datetime.now(UTC) + timedelta(seconds=delay_s) if delay_s else None
+    q.add({"name": job}, lease_timeout=30, can_start_at=start)
 
 
 def claim(q):
@@ -40,3 +43,7 @@ def nack(q, id):
 
 def sweep(q):
     q.check_expired_leases()
+
+
+def release(q, ticket):  # this uses no attempt
+    q.reschedule(ticket)

@@ -31,11 +31,11 @@ async def extend(q, ticket):
     return (await q.renew(**ticket)).status == "accepted"
 
 
-async def put(q, job):
+async def put(q, job, unique=(False, True)):
     id = uuid4()
     await q.enqueue(
         message_id=id,
-        idempotency_key=id.hex,
+        idempotency_key=job if unique else id.hex,
         work_pool_id=POOL,
         kind="cancelling_timeout_teardown.v1",
         target={"name": job},

@@ -1,6 +1,9 @@
 """procrastinate 3.10.0: PostgreSQL, async. A heartbeat belongs to a worker, so each claim registers a new one."""
 
+from contextlib import suppress
+
 from procrastinate import App, PsycopgConnector
+from procrastinate.exceptions import AlreadyEnqueued
 from procrastinate.jobs import Status
 
 import fencepost
@@ -23,8 +26,10 @@ async def close(app):
     await app.close_async()
 
 
-async def put(app, job):
-    await app.configure_task(job).defer_async()
+async def put(app, job, delay_s=(0, 300), unique=(False, True), lock=(None, "shared")):
+    delay = {"seconds": delay_s} if delay_s else None
+    with suppress(AlreadyEnqueued):
+        await app.configure_task(job, schedule_in=delay, queueing_lock=job if unique else None, lock=lock).defer_async()
 
 
 async def ack(app, job):
@@ -47,3 +52,14 @@ async def claim(app):
 async def sweep(app):  # as the documentation recommends
     for job in await app.job_manager.get_stalled_jobs():
         await app.job_manager.retry_job(job)
+
+
+async def reject(app, ticket):
+    await app.job_manager.finish_job(ticket, Status.FAILED, delete_job=False)
+
+
+async def cancel(app, job):
+    for each in await app.job_manager.list_jobs_async(task=job):
+        if await app.job_manager.cancel_job_by_id_async(each.id):
+            return True
+    return False

@@ -18,8 +18,8 @@ def close(q):
     q.client.close()
 
 
-def put(q, job):
-    q.sendMessage(message=job).execute()
+def put(q, job, delay_s=(0, 300)):
+    q.sendMessage(message=job, delay=delay_s).execute()
 
 
 def claim(q):
@@ -36,3 +36,10 @@ def nack(q, id):
 
 def extend(q, id):
     return q.changeMessageVisibility(id=id, vt=30).execute()
+
+
+def cancel(q, job):  # its README lets a producer delete a message, but there is no call that finds the id
+    for id, value in q.client.hgetall("rsmq:jobs:Q").items():
+        if value == job:
+            return q.deleteMessage(id=id).execute()
+    return False

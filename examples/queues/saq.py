@@ -1,5 +1,8 @@
 """saq 0.26.4: Redis, async. `claim` and `nack` do what its worker does. A job is mutable, so the ticket is a copy."""
 
+import time
+from math import ceil
+
 from saq.job import Status
 from saq.queue.redis import RedisQueue
 from saq.utils import now
@@ -18,8 +21,10 @@ async def close(q):
     await q.disconnect()
 
 
-async def put(q, job):
-    await q.enqueue(job, retries=3, timeout=0, heartbeat=30, retry_delay=5)
+async def put(q, job, delay_s=(0, 300), unique=(False, True)):
+    key = {"key": job} if unique else {}
+    scheduled = delay_s and ceil(time.time() + delay_s)
+    await q.enqueue(job, retries=3, timeout=0, heartbeat=30, retry_delay=5, scheduled=scheduled, **key)
 
 
 async def ack(q, ticket):
@@ -44,3 +49,11 @@ async def nack(q, ticket):
 async def sweep(q):
     await q.sweep(lock=1, abort=0.002)
     await q.schedule()
+
+
+async def cancel(q, job):  # `abort` only tries, unless it leaves the job ABORTED
+    async for each in q.iter_jobs([Status.QUEUED, Status.ACTIVE]):
+        if each.function == job:
+            await each.abort("cancelled")
+            return each.status == Status.ABORTED or None
+    return False

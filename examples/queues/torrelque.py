@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 import redis.asyncio
-from torrelque import Torrelque, TorrelqueTimeoutError
+from torrelque import Torrelque, TorrelqueTaskStatus, TorrelqueTimeoutError
 
 from fencepost import QueueGuarantees
 
@@ -18,8 +18,8 @@ async def close(q):
     await q._client.aclose()
 
 
-async def put(q, job):
-    await q.enqueue({"name": job}, task_timeout=30)
+async def put(q, job, delay_s=(0, 300)):
+    await q.enqueue({"name": job}, task_timeout=30, delay=delay_s or None)
 
 
 async def ack(q, id):
@@ -38,3 +38,7 @@ async def claim(q):
     with suppress(TorrelqueTimeoutError):
         id, task = await q.dequeue(timeout=1)
         return task["name"], id
+
+
+async def reject(q, ticket):
+    await q.release(ticket, result="failed", status=TorrelqueTaskStatus.REJECTED)
