@@ -1,6 +1,6 @@
 """Lease queues with further calls: a cancel, delays, unique jobs, settings, and more ways to use a ticket."""
 
-from tests.gate.queues.leased import Ordinary
+from tests.gate.queues.leased import Job, Ordinary
 
 CANCEL = "def cancel(queue, job): return queue.cancel(job)"
 DELAYS = "def put(queue, job, delay_s=(0, 300)): queue.put(job, delay_s)"
@@ -96,8 +96,16 @@ class RejectHasNoFence(Featured):
     reject_if = "id = :id AND status = 'running'"
 
 
+class RetriesWhatAStaleTicketHasRejected(RejectHasNoFence, RetriesDeadLetters):
+    extend = None
+
+
 class NoReleaseHasAFence(Featured):
     nack_if = snooze_if = "id = :id AND status = 'running'"
+
+
+class StaleNackRevivesARejectedJob(Featured):
+    nack_if = f"({Featured.held} OR id = :id AND status = 'dead' AND attempts < 3)"
 
 
 class TouchHasNoFence(Featured):
@@ -150,6 +158,14 @@ class NackWakesAll(Featured):
 
 class AcksByName(Featured):
     ack_if = f"name = :name AND EXISTS (SELECT 1 FROM jobs WHERE {Featured.held})"
+
+
+class KnowsAJobByItsName(Featured):
+    nack = extend = None
+    ack_if = "name = :name"
+
+    def claim(self):
+        return (job := super().claim()) and Job(0, job.name, 0)
 
 
 class PutRestartsAnEqualJob(Featured):

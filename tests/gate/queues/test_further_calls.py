@@ -29,7 +29,7 @@ def short_id(value):
         (
             featured.Featured,
             further("bury", "touch", "retries"),
-            ", bury() ends a job, touch() renews a lease, retries() leaves a lease as it is",
+            ", bury() ends a job, touch() renews a lease, retries() keeps a job",
         ),
         (featured.Featured, "def cancel(queue, ticket): return queue.reject(ticket)", ", cancel() ends a job"),
         (featured.Featured, f"{CANCEL}\n{DELAYS}", ", cancel() refuses a running job"),
@@ -53,7 +53,9 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
     [
         (featured.RejectHasNoFence, "", further("reject"), {("stale-reject", "reject")}),
         (featured.RejectHasNoFence, "waive='fence'", further("reject"), set()),
+        (featured.RetriesWhatAStaleTicketHasRejected, "", further("reject"), {("stale-reject", "reject")}),
         (featured.NoReleaseHasAFence, "", further("snooze"), {("stale-nack", "nack"), ("stale-nack", "snooze")}),
+        (featured.StaleNackRevivesARejectedJob, "", further("reject"), {("ack-is-final", "nack")}),
         (featured.TouchHasNoFence, "", further("touch"), {("stale-extend", "touch")}),
         (featured.SweepRevivesCancelledJobs, "", CANCEL, {("cancel-is-final", "sweep")}),
         (featured.NackRevivesCancelledJobs, "waive='fence'", CANCEL, {("cancel-is-final", "nack")}),
@@ -103,6 +105,15 @@ def test_races_and_kills_name_the_guarantee(cls, extra, check, guarantee, tmp_pa
 def test_a_killed_cancel_may_have_ended_the_lease_and_no_more(tmp_path):
     with Runner(check_file(tmp_path, featured.CancelsInTwoSteps, extra=CANCEL), QUICK) as runner:
         assert runner.run(Check("kill", "cancel")).status is Status.PASSED
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "status"), [(featured.KnowsAJobByItsName, Status.WARNING), (featured.AcksByName, Status.FAILED)], ids=named
+)
+def test_a_lost_equal_job_is_only_a_warning_if_its_name_is_its_id(cls, status, tmp_path):
+    with Runner(check_file(tmp_path, cls), QUICK) as runner:
+        assert runner.run(Check("guarantees", "equal-jobs")).status is status
 
 
 @slow

@@ -44,7 +44,7 @@ def collecting_breaches(context: CheckContext) -> Iterator[Breaches]:
     """At the end of the context, raise one violation that names the guarantees of the others.
 
     A check has room for a single finding. An exception often stands in front of a worse bug, so it comes last. So does
-    a guarantee that sequential calls break, which has a finding already.
+    a guarantee that sequential calls break, which has a finding already, and a mere warning.
     """
     judge = judge_of(context.target)
     breaches = Breaches(context)
@@ -56,5 +56,9 @@ def collecting_breaches(context: CheckContext) -> Iterator[Breaches]:
     found = [violation for violation in breaches.found if not context.pass_over(violation)]
     if found:
         lesser = {NO_EXCEPTIONS, *(breach.guarantee for breach in judge.known)}
-        first, *others = sorted(found, key=lambda violation: violation.guarantee in lesser)
+        first, *others = sorted(found, key=lambda violation: (_is_advice(violation), violation.guarantee in lesser))
         raise replace(first, also_broken=[other.guarantee.name for other in others if other.guarantee])
+
+
+def _is_advice(violation: Violation) -> bool:
+    return violation.guarantee is not None and violation.guarantee.is_advice

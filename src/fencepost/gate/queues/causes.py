@@ -147,7 +147,7 @@ class _Inquest:
         """Say what goes wrong, in the words of the guarantee that distinct jobs would break."""
         others = [guarantee for guarantee in GUARANTEES if guarantee != EQUAL_JOBS]
         harm, *_ = self._judge.breaches_among(others, in_sequence(self._operations))
-        guarantee = replace(EQUAL_JOBS, breach=f"if an equal job is put, {harm.breach}")
+        guarantee = replace(self._guarantee, breach=f"if an equal job is put, {harm.breach}")
         if harm in (NO_EXCEPTIONS, ONLY_WHAT_WAS_PUT):
             return self._wrong, guarantee
         put = self._last(PUT)

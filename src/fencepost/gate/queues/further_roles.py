@@ -12,7 +12,10 @@ from fencepost.gate.queues.experiments import Experiment, Laboratory
 from fencepost.model.queues.calls import wait
 from fencepost.model.queues.habits import UNLIMITED, Effect, FurtherRole
 from fencepost.model.queues.roles import ACK, NACK, ROLES, Role, roles_of
-from fencepost.model.queues.terms import SHORT_SHARE, SURE_SHARE
+from fencepost.model.queues.terms import SURE_SHARE
+
+SHARES_LEFT = (1 / 3, 2 / 3)
+"""How much of a lease is left when a renewal is tried. Its end may be a grace period, which allows none."""
 
 
 def measure_further_roles(lab: Laboratory) -> None:
@@ -62,8 +65,8 @@ class _Inquiry:
             return Effect.KEEPS if self._called().seconds_until_claimed(habits.sweeps) is None else Effect.RELEASES
 
         extension_s = habits.extension_s or habits.lease_s
-        near_the_end_s = habits.lease_s - (1 - SHORT_SHARE) * extension_s
-        if self._stays_away(extension_s, after_s=near_the_end_s) and self._stays_away(extension_s):
+        ages_s = [habits.lease_s - share * extension_s for share in SHARES_LEFT]
+        if self._stays_away(extension_s) and any(self._stays_away(extension_s, after_s=age_s) for age_s in ages_s):
             return Effect.RENEWS
         return Effect.KEEPS if self._stays_away(habits.lease_s) else Effect.RELEASES
 

@@ -51,7 +51,8 @@ def measure_with_value(session: Session, usual: Habits) -> Habits:
     except (ConfigError, Violation):  # the file works with the usual value, so this is a bug, which the search reports
         return usual
     # A plain job has a recipe of its own, and is not put twice.
-    aside = {name: getattr(usual, name) for name in ("after_put", "drops_equal_jobs", "drops_equal_held_jobs")}
+    names = ("after_put", "drops_equal_jobs", "drops_equal_held_jobs", "merges_equal_jobs")
+    aside = {name: getattr(usual, name) for name in names}
     is_as_usual = replace(habits, **aside) == usual
     return replace(habits, after_plain_put=usual.after_put) if value.is_of_put and is_as_usual else habits
 
@@ -244,8 +245,21 @@ class _Measurement(Laboratory):
             self.learn(tickets_travel=all(map(travels, self._ticket_roles)))
 
     def _measure_equal_jobs(self) -> None:
-        if EQUAL_JOBS not in self.terms.options.waived and self._drops_equal_job(while_held=False):
+        if EQUAL_JOBS in self.terms.options.waived:
+            return
+        if self._drops_equal_job(while_held=False):
             self.learn(drops_equal_jobs=True, drops_equal_held_jobs=self._drops_equal_job(while_held=True))
+        else:
+            self.learn(merges_equal_jobs=self._merges_equal_jobs())
+
+    def _merges_equal_jobs(self) -> bool:
+        twice = [PUT(JOB), PUT(JOB), *self.habits.after_put, POLL]
+        if not self.empty().follow(twice).claim():
+            return False
+        tickets = self.session.call_log.tickets
+        if repr(tickets.get(Ticket(1))) != repr(tickets.get(Ticket(2))):  # their own comparison may not give a bool
+            return False
+        return self.empty().follow(twice).after(ACK).seconds_until_claimed(self.habits.chores) is None
 
     def _drops_equal_job(self, *, while_held: bool) -> bool:
         def comes_second(job: str) -> bool:

@@ -109,7 +109,8 @@ def ending(terms: Terms, states: Collection[State]) -> Calls:
     refusing = [ROLES[name] for name in terms.habits.roles if name in terms.habits.refusing]
     if refusing:
         gentlest = min(refusing, key=lambda role: (role.effect is Effect.FINISHES, role.effect is Effect.RELEASES))
-        calls += [gentlest(job.holder) for job in held]
+        # A nack might revive a job that a stale ticket has given up, and so hide that from the drain.
+        calls += [gentlest(job.holder) for job in held if STALE_REJECT not in job.late or not terms.is_owed(job)]
     return tuple(calls)
 
 

@@ -51,6 +51,7 @@ class Stage(NamedTuple):
     is_last: bool
     has_stale_ticket: bool
     is_delayed: bool
+    is_given_up: bool
 
 
 class Detail(NamedTuple):
@@ -110,7 +111,7 @@ def stage_of(terms: Terms, job: Job) -> Stage:
         has_stale_ticket = bool(job.tickets)
     else:
         has_stale_ticket = bool(job.stale_tickets) and phase in (Phase.HELD, Phase.DONE)
-    return Stage(phase, is_last, has_stale_ticket, is_delayed=job.delay_s > 0)
+    return Stage(phase, is_last, has_stale_ticket, is_delayed=job.delay_s > 0, is_given_up=job.is_given_up)
 
 
 def detail_of(terms: Terms, job: Job) -> Detail:

@@ -173,6 +173,8 @@ def _measurements(terms: Terms) -> list[str]:
         phrases.append(f"claim() raises {habits.empty_error} if there is no job")
     if habits.drops_equal_jobs:
         phrases.append("an equal job is dropped" + ("" if habits.drops_equal_held_jobs else " until the first starts"))
+    if habits.merges_equal_jobs:
+        phrases.append("equal jobs have one id")
     if CANCEL.name in habits.roles and not habits.cancels_held_jobs:
         phrases.append("cancel() refuses a running job")
     return [*phrases, *(f"{role.name}() {role.effect.value}" for role in habits.further_roles)]

@@ -1,6 +1,5 @@
 """The output of ``fencepost try``."""
 
-import sys
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -12,11 +11,6 @@ WORKER_TASKS = (
     'state the guarantee in PROMISE, unless it is "at least once"',
     "set LEASE_S to the seconds after which the job of a dead worker is available again, unless that is under an hour",
 )
-
-
-def print_progress(text: str) -> None:
-    if sys.stderr.isatty():
-        print(f"{text} ...", file=sys.stderr)
 
 
 def draft_lines(path: Path, source: str, left_out: int, return_values: Iterable[str], remark: str) -> list[str]:

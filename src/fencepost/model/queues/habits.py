@@ -18,7 +18,7 @@ class Effect(Enum):
     FINISHES = "ends a job"
     RELEASES = "gives a job back"
     RENEWS = "renews a lease"
-    KEEPS = "leaves a lease as it is"
+    KEEPS = "keeps a job"
 
 
 @dataclass(frozen=True)
@@ -47,6 +47,8 @@ class Habits:
     """Whether a second put of a waiting job adds no job."""
     drops_equal_held_jobs: bool = False
     """The same if the first job has a holder."""
+    merges_equal_jobs: bool = False
+    """Whether equal jobs are handed out twice, but have the same ticket and end together: the name is the id."""
     refuses_unknown_jobs: bool = False
     """Whether a cancel says no to a job that has not been put."""
     cancels_held_jobs: bool = True

@@ -31,6 +31,8 @@ class Job(NamedTuple):
     may_have_old_id: bool = False
     """Whether another job was done before this one was put. Only the search needs it."""
     is_done: bool = False
+    is_given_up: bool = False
+    """Whether it is a further role that has made it done. Only the search needs it."""
     is_cancelled: bool = False
     """Whether it is a cancel that has made it done."""
 

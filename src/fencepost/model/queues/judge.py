@@ -80,7 +80,11 @@ class QueueJudge(Model, Conventions):
 
     def breaches(self, history: Sequence[Operation], initial: Collection[State] | None = None) -> tuple[Guarantee, ...]:
         """Return the fewest guarantees whose waiver lets a history pass. Specific ones come first."""
-        return self.breaches_among(GUARANTEES, history, initial)
+        # If the name of a job is its id, then it may be the caller's duty to choose a new one.
+        equal_jobs = replace(EQUAL_JOBS, is_advice=self.terms.habits.merges_equal_jobs)
+        return self.breaches_among(
+            [equal_jobs if each == EQUAL_JOBS else each for each in GUARANTEES], history, initial
+        )
 
     def breaches_among(
         self, suspects: Sequence[Guarantee], history: Sequence[Operation], initial: Collection[State] | None = None

@@ -122,6 +122,7 @@ def _forgetting(ticket: Ticket, job: Job) -> Job:
 def _claimed(terms: Terms, job: Job, ticket: Ticket) -> Job:
     return job._replace(
         is_done=False,
+        is_given_up=False,
         is_cancelled=False,
         delay_s=0,
         holder=ticket,

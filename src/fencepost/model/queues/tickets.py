@@ -150,7 +150,7 @@ class UseOfTicket:
             return job._replace(holder=ticket, lease_s=lease_s, extension_s=extension_s, way_back=habits.after_crash)
         job = job.released()._replace(holder=None if job.holder == ticket else job.holder)
         if self.effect is Effect.FINISHES:
-            return job._replace(is_done=True, way_back=None)
+            return job._replace(is_done=True, is_given_up=self.fence != STALE_ACK, way_back=None)
         return job._replace(way_back=habits.after_release(call.function))
 
 
