@@ -273,18 +273,21 @@ class Maildir:
         self.directory.mkdir(exist_ok=True)
 
     def put(self, name):
-        (self.directory / f"{name}.0").touch()
+        (self.directory / f"{name}.{self.new_id()}.0").touch()
+
+    def new_id(self):
+        return uuid.uuid4().int
 
     def claim(self):
         for file in sorted(os.listdir(self.directory)):
-            name, until = file.split(".")
-            job = Job(0, name, token=int(time.time()) + 30)
-            if int(until) <= time.time() and self.rename(file, f"{name}.{job.token}"):
+            name, job_id, until = file.split(".")
+            job = Job(int(job_id), name, token=int(time.time()) + 30)
+            if int(until) <= time.time() and self.rename(file, f"{name}.{job.id}.{job.token}"):
                 return job
         return None
 
     def ack(self, job):
-        (self.directory / f"{job.name}.{job.token}").unlink()
+        (self.directory / f"{job.name}.{job.id}.{job.token}").unlink()
 
     def rename(self, old, new):
         try:
@@ -295,6 +298,11 @@ class Maildir:
 
 
 # Mistakes that need no fault
+
+
+class EqualJobsShareAFile(Maildir):
+    def new_id(self):
+        return 0
 
 
 class NackChecksOnlyTheStatus(Ordinary):

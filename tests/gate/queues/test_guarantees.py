@@ -44,7 +44,7 @@ CORRECT = {
     leased.ExtendsByLess: "a lease of 60 s, 10 s after an extend, a backoff of 5 s, 3 attempts",
     leased.Expires: "a lease of 5 s, a backoff of 5 s, 3 attempts, a job expires after 600 s",
     leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
-    leased.Maildir: f"a lease of 30 s, 12 or more attempts, {UNIQUE} until the first starts",
+    leased.Maildir: "a lease of 30 s, 12 or more attempts",
 }
 
 
@@ -184,6 +184,13 @@ def test_a_sequential_breach_does_not_hide_a_race_that_breaks_the_same_guarantee
         result = runner.run(Check("interleave", "sweep"))
     assert (result.finding.diagnostic.guarantee, function_of(result)) == ("ack-is-final", "sweep")
     assert not result.finding.without_fault
+
+
+@slow
+def test_a_known_breach_does_not_make_independent_files_depend_on_each_other(tmp_path):
+    with Runner(leased.check_file(tmp_path, leased.EqualJobsShareAFile)) as runner:
+        assert runner.guarantees.broken == ["equal-jobs"]
+        assert not runner.run(Check("power_cut", "1", effort=0.2)).status.is_problem
 
 
 @slow

@@ -12,6 +12,7 @@ from typing import Any
 from fencepost.model.base import Model
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
+from fencepost.model.queries import conventions_of
 
 
 @dataclass(frozen=True)
@@ -46,9 +47,13 @@ class IndependentSubsets:
         extended = [Subset(end, lost=(), prefix=index + 1)]
         for subset in incomplete:
             states = self._run(subset.states, [index])
-            if self._run(states, subset.lost) & end:
+            if self._are_alike(self._run(states, subset.lost), end):
                 extended.append(Subset(states, subset.lost, subset.prefix))
         return extended + [Subset(subset.states, (*subset.lost, index), subset.prefix) for subset in subsets]
+
+    def _are_alike(self, reordered: frozenset[Any], end: frozenset[Any]) -> bool:
+        """The state of a model that is not exact also tells of the order of the calls. There, only results count."""
+        return bool(reordered & end if conventions_of(self._model).is_exact else reordered)
 
     def _run(self, states: frozenset[Any], indices: Sequence[int]) -> frozenset[Any]:
         """Return the states after these calls, which are none unless each can have its recorded result."""
