@@ -25,8 +25,10 @@ from fencepost.model.queues.judge import QueueJudge
 SEQUENCES = Stat("stories", plural="call sequences", singular="call sequence")
 STATES = Stat("states", is_trial=False)
 MOVES_LEFT = Stat("moves left", plural="moves left to a higher effort", is_trial=False)
-SEARCH = "search"
 KEPT = Stat("guarantees kept", singular="guarantee kept")
+
+SEARCH = "search"
+"""The part that counts the search of another value than the usual one."""
 
 
 class Sequential(Technique):
