@@ -121,7 +121,8 @@ def _in_order(judge: QueueJudge, starts: Sequence[Start]) -> list[Race]:
         for race in _races(judge, start, _bystanders(situation, call, terms)):
             ranks.setdefault(race, _rank_of_bystander(start, terms))
         for race in _races(judge, start, _equal_puts(situation, call, terms)):
-            ranks[race] = _Rank.SHORT_RIVAL if terms.habits.drops_equal_jobs else _Rank.EQUAL_PUT
+            is_likely = terms.habits.drops_equal_jobs or race.rivals == ((call,),)
+            ranks[race] = _Rank.SHORT_RIVAL if is_likely else _Rank.EQUAL_PUT
     for race in ranks:
         if race.scenario.call.function == PUT.name and race.scenario.prefix and race.lets_time_pass:
             ranks[race] = _Rank.STALLED_PUT
