@@ -130,9 +130,16 @@ class Deployment:
         self.starts.clear()
         return producer
 
-    def put_more(self, job: str) -> bool:
-        """Enqueue another job while the workers are running. Return whether that has succeeded."""
-        producer = self.launcher.spawn_producer([job], is_first=False)
+    def put_more(self, *jobs: str) -> bool:
+        """Enqueue more jobs while the workers are running. Return whether that has succeeded."""
+        return self.await_producer(self.start_producer(jobs))
+
+    def start_producer(self, jobs: Sequence[str]) -> psutil.Popen:
+        """Begin to enqueue more jobs."""
+        return self.launcher.spawn_producer(jobs, is_first=False)
+
+    def await_producer(self, producer: psutil.Popen) -> bool:
+        """Let the workers run until the producer has finished. Return whether it has succeeded."""
         if not self.wait_for_exit(producer, STARTUP_TIMEOUT_S):
             signal_process_tree(signal.SIGKILL, producer)
         return bool(producer.poll() == 0)
@@ -220,6 +227,10 @@ class Deployment:
     def signal_process(self, worker: psutil.Popen, number: int, pid: int) -> None:  # noqa: ARG002 - for subclasses
         """Send a signal to one process of a worker."""
         os.kill(pid, number)
+
+    def kill_process(self, worker: PausedWorker) -> None:
+        """Kill only the process that waits at the failpoint."""
+        os.kill(worker.failpoint.report.pid, signal.SIGKILL)
 
     def kill_orphans(self, worker: psutil.Popen, orphans: Sequence[psutil.Process]) -> None:
         """Kill what is left of a worker whose main process has exited."""

@@ -115,7 +115,7 @@ class Kind(StrEnum):
     JOB_DUPLICATED = "job-duplicated", Severity.HIGH, Family.WORKER
     """A job runs more often than the queue guarantees."""
     JOB_DELAYED = "job-delayed", Severity.MEDIUM, Family.WORKER
-    """A job stays claimed by a worker that is not running it, or waits behind one that keeps failing."""
+    """A job stays claimed by a worker that is not running it, is overlooked, or waits behind one that keeps failing."""
     EARLY_RETRY = "early-retry", Severity.MEDIUM, Family.WORKER
     """A job that has failed is started again before its back-off has ended."""
     STALE_WRITE = "stale-write", Severity.HIGH, Family.WORKER
@@ -123,7 +123,7 @@ class Kind(StrEnum):
     SLOW_SHUTDOWN = "slow-shutdown", Severity.MEDIUM, Family.WORKER
     """A worker is still running when the grace period after its stop signal ends."""
     WORKER_STALLED = "worker-stalled", Severity.MEDIUM, Family.WORKER
-    """A worker stays alive after a broken connection, but takes no more jobs."""
+    """A worker stays alive after a broken connection or the death of a child process, but takes no more jobs."""
     LEFTOVER_DATA = "leftover-data", Severity.LOW, Family.WORKER
     """All jobs have completed, but the storage still shows one as pending."""
 
@@ -223,6 +223,8 @@ class Trigger(Enum):
     """Another process opens the storage between two calls."""
     LOCK_TIMEOUT = auto()
     """Another connection holds a lock for longer than the call waits."""
+    ARRIVAL = auto()
+    """A job is enqueued at a certain moment, such as while no worker runs."""
     JOB_FAILURE = auto()
     """A job raises an exception."""
     BACKLOG = auto()

@@ -161,11 +161,24 @@ def lose_statement_result(deployment: Deployment, worker: PausedWorker, lease_s:
 def takes_new_job(deployment: Deployment, worker: PausedWorker, job: str, lease_s: float, timeout_s: float) -> bool:
     """Break the connection, and enqueue a job. Return whether the worker runs it, or exits so that it is replaced."""
     deployment.disconnect(worker)
+    return runs_new_job(deployment, worker, job, lease_s, timeout_s)
+
+
+def runs_new_job(deployment: Deployment, worker: PausedWorker, job: str, lease_s: float, timeout_s: float) -> bool:
+    """Enqueue a job a lease after a fault. Return whether the worker runs it, or exits so that it is replaced."""
     deployment.settle()
     deployment.clock.advance(lease_s)
     if not deployment.put_more(job):
         raise RuntimeError(f"cannot enqueue job {job!r}")
     return deployment.wait(timeout_s, lambda: deployment.completions[job] > 0 or worker.process.poll() is not None)
+
+
+def enqueue_meanwhile(deployment: Deployment, worker: PausedWorker, job: str, timeout_s: float) -> bool:
+    """Enqueue a job while the worker waits at its failpoint, and then resume it. Return whether the job is enqueued."""
+    producer = deployment.start_producer([job])
+    deployment.wait_for_exit(producer, timeout_s)  # it may be waiting for a lock of the worker
+    deployment.resume(worker.failpoint)
+    return deployment.await_producer(producer)
 
 
 def outlast_lease(deployment: Deployment, worker: PausedWorker, job_s: float) -> None:

@@ -15,6 +15,7 @@ from fencepost.storage.files.trace import DATA
 _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
     Trigger.LOCK_TIMEOUT: "another client holds a lock that it needs",
+    Trigger.ARRIVAL: "it is enqueued at a certain moment",
     Trigger.JOB_FAILURE: "it raises",
     Trigger.SECOND_OPEN: "another process opens the storage",
     Trigger.BACKLOG: "it waits for long",

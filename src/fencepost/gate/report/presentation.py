@@ -22,6 +22,7 @@ TRIGGER_NAMES = {
     Trigger.CONCURRENCY: "concurrent calls",
     Trigger.SECOND_OPEN: "second process",
     Trigger.LOCK_TIMEOUT: "lock timeout",
+    Trigger.ARRIVAL: "arrival of a job",
     Trigger.JOB_FAILURE: "failing job",
     Trigger.BACKLOG: "backlog",
     Trigger.SLOW_JOB: "slow job",

@@ -36,7 +36,9 @@ _STATUS_VALUES = {
 _NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
 
 # The value of "harm" ranks the findings about whole workers, from 1 to 3. It is 0 for a lost job, and for all others.
-_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "raised", "together"})
+_WORKER_TECHNIQUES = frozenset(
+    {"killed", "stopped", "limited", "held_up", "unanswered", "slow", "raised", "together", "enqueued"}
+)
 
 # An error has the same keys as a finding.
 _NO_FINDING: JsonObject = {

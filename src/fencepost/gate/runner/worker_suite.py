@@ -23,7 +23,7 @@ from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, Tim
 from fencepost.gate.stats import Stat, Stats
 from fencepost.gate.workers import checks, messages, samples
 from fencepost.gate.workers.backlog import check_backlog
-from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline
+from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline, observe_listener
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
@@ -43,6 +43,7 @@ MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real worker
 INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
 CONCURRENT_JOBS_RUN = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
 SLOW_JOB_SECONDS = Stat("seconds of a slow job", plural="seconds in one job")
+ARRIVALS = Stat("moments of arrival", singular="moment of arrival")
 FAILED_ATTEMPTS = Stat("failed attempts", singular="failed attempt")
 JOBS_NOT_RETRIED = Stat(
     "jobs not retried",
@@ -70,7 +71,7 @@ class _WorkerJob(ChildJob[OutcomeT | Result]):
         try:
             return self.function(workspace.scratch)
         except Unsupported as error:
-            return Result(Status.SKIPPED, str(error))
+            return endings.skipped(error)
         except ConfigError as error:
             return Result.from_config_error(error)
         except Exception as error:  # noqa: BLE001 - the code under test runs elsewhere, so this is our own bug
@@ -136,16 +137,22 @@ class WorkerSuite(Suite):
         first = self._supervise(partial(observe_baseline, self._target), check)
         if isinstance(first, WorkerBaseline):
             return first
-        # An import that creates its tables unconditionally works only on a new storage, so try again with one.
-        second = self._supervise(partial(observe_baseline, self._target, import_sets_up=True), check)
-        if isinstance(second, WorkerBaseline):
-            return second
+        # A worker may hear only of new jobs. Or its import creates tables, and so works only on a new storage.
+        for observe in (observe_listener, partial(observe_baseline, import_sets_up=True)):
+            other = self._supervise(partial(observe, self._target), check)
+            if isinstance(other, WorkerBaseline):
+                return other
         raise ConfigError(first.message)
 
     def _check(self, check: Check) -> Result | _Failure:
         duplicate = self._baseline.duplicate
         if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
             return self._run_trials(check, [lambda _scratch: duplicate], Stats())
+        if check.technique == WorkerEvent.ENQUEUED:
+            trial = checks.trial_of_arrival(self._target, self._baseline, check.part)
+            return self._run_trials(check, [trial], Stats({ARRIVALS: 1}))
+        if self._baseline.only_listens:
+            return Result(Status.SKIPPED, messages.ONLY_LISTENS)
         if checks.needs_results(check):
             if not self._knows_results and (error := self._learn_results(check)):
                 return error
@@ -191,9 +198,11 @@ class WorkerSuite(Suite):
                 return outcome
             found.append(None if isinstance(outcome, Result) else outcome)
         two_failures, takeover, retry = found
+        baseline = replace(baseline, may_take_over=takeover is not None)
         if two_failures:
             results = learn_results(baseline.sample, two_failures, retries.given_up, takeover, retry)
-            self._baseline = replace(baseline, traits=replace(baseline.traits, results=results))
+            baseline = replace(baseline, traits=replace(baseline.traits, results=results))
+        self._baseline = baseline
         return None
 
     def _name_missing_results(self, check: Check) -> None:

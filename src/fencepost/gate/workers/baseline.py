@@ -29,6 +29,7 @@ ACKNOWLEDGMENT_BUDGET_S = 3  # the real time in which to look for an acknowledgm
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
 MAX_FETCHES = 5
+MAX_ARRIVALS = 4  # of the statements between the last job and the wait for another
 
 UNSEEN_STORAGE = "its storage"
 """The part that stands for the writes that are not intercepted, such as those to files. Its checks are skipped."""
@@ -47,6 +48,8 @@ class BaselineFailpoint:
     """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
     is_fetch: bool = False
     """Whether it follows a read by which the worker looks for its first job. Such a read can go stale."""
+    is_in_job_process: bool = False
+    """Whether it is in a process that runs jobs, and that is not the main process of the worker."""
 
 
 class Code(NamedTuple):
@@ -76,6 +79,12 @@ class WorkerBaseline:
     """See ``WorkerTarget.unread``."""
     duplicate: WorkerEvidence | None = None
     """The evidence for a job that has completed more than once."""
+    arrivals: tuple[str, ...] = ()
+    """The names of the failpoints at which to enqueue another job."""
+    may_take_over: bool = True
+    """False once the sample of a takeover has failed. The trials that wait for one would only repeat that run."""
+    only_listens: bool = False
+    """Whether jobs complete only if they arrive while the worker is idle. Nothing else is known about such a worker."""
 
     @property
     def first_start(self) -> str:
@@ -86,6 +95,11 @@ class WorkerBaseline:
     def fetches(self) -> list[str]:
         """The names of the failpoints at which a read may go stale."""
         return [failpoint.name for failpoint in self.failpoints if failpoint.is_fetch]
+
+    @property
+    def in_job_process(self) -> list[str]:
+        """The names of the failpoints at which a job's process can die alone."""
+        return [failpoint.name for failpoint in self.failpoints if failpoint.is_in_job_process]
 
     @property
     def sees_storage(self) -> bool:
@@ -141,7 +155,7 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
         final_rows = target.rows()
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
-    failpoints = sorted(recorder.failpoints_with_fetches(), key=recorder.is_startup)
+    failpoints = sorted(recorder.finished_failpoints(worker.pid), key=recorder.is_startup)
     pending_words = frozenset(recorder.words_of_jobs() - words_in(final_rows))
     return WorkerBaseline(
         failpoints=tuple(failpoints),
@@ -151,7 +165,35 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
         sample=Sample(facts_in(final_rows), recorder.facts_seen()),
         unread_files=target.unread(recorder.files),
         duplicate=duplicate,
+        arrivals=recorder.arrivals(),
     )
+
+
+def observe_listener(target: WorkerTarget, directory: Path) -> WorkerBaseline:
+    """Like ``observe_baseline``, for a worker that has failed there: enqueue each job while the worker is idle."""
+    traits = WorkerTraits(usual_s=RECOVERY_S)
+    with start_run(target, directory, (), target.config.guarantee_without_fault, traits) as run:
+        deployment = run.deployment
+        [worker] = run.start_idle_workers(1)
+        for job in FEW_JOBS:
+            if worker.poll() is not None or not _completes_when_enqueued(run, job):
+                raise ConfigError(
+                    messages.baseline_misses_job(target.path, job, worker.poll(), run.last_output(worker))
+                )
+        return WorkerBaseline(
+            failpoints=(),
+            traits=traits,
+            first_job=next(iter(deployment.starts)),
+            code=frozenset(),
+            sample=Sample(facts_in(target.rows())),
+            unread_files=frozenset(),
+            only_listens=True,
+        )
+
+
+def _completes_when_enqueued(run: WorkerRun, job: str) -> bool:
+    deployment = run.deployment
+    return deployment.put_more(job) and deployment.wait(RECOVERY_S, lambda: deployment.completions[job] > 0)
 
 
 def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
@@ -211,10 +253,19 @@ class _Recorder:
         self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
         self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
         self._completion_times: list[float] = []
+        self._pids: dict[str, int] = {}  # by failpoint
+        self._job_pids: set[int] = set()
+        self._subscriptions: dict[Code, str] = {}
+        self._last_start = ""
+        self._after_last_job: dict[Code, str] = {}  # the first failpoint of each statement since then
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
         self._note_code(reached)
+        self._note_arrival(reached)
+        self._pids[reached.name] = reached.report.pid
+        if reached.report.job:
+            self._job_pids.add(reached.report.pid)
         if reached.report.kind is WorkerFailpointKind.JOB_DONE:
             self._completion_times.append(self._run.clock.poll())
             self.rows_at_last_effect = self._run.target.rows()
@@ -235,7 +286,26 @@ class _Recorder:
         if not (self._run.deployment.starts or reached.report.is_implicit or self._follows_write(reached.report)):
             self._early_reads.setdefault(Code.of(reached.report), reached.name)
 
-    def failpoints_with_fetches(self) -> list[BaselineFailpoint]:
+    def finished_failpoints(self, main_pid: int) -> list[BaselineFailpoint]:
+        """Return the failpoints, with what only the whole run shows about each."""
+        job_pids = self._job_pids - {main_pid}
+        return [
+            replace(failpoint, is_in_job_process=self._pids[failpoint.name] in job_pids)
+            for failpoint in self._failpoints_with_fetches()
+        ]
+
+    def arrivals(self) -> tuple[str, ...]:
+        """Return the failpoints at which the worker changes from one way of finding a job to another.
+
+        The likeliest is the fetch that finds no job. That is probably a late statement, and has run before any job.
+        """
+        before_jobs = set(self._startup.values())
+        latest_first = list(reversed(self._after_last_job))
+        likeliest = sorted(latest_first, key=lambda code: code not in before_jobs)
+        names = [self._after_last_job[code] for code in likeliest[:MAX_ARRIVALS]]
+        return tuple(dict.fromkeys([*names, *self._subscriptions.values(), self._last_start]))
+
+    def _failpoints_with_fetches(self) -> list[BaselineFailpoint]:
         """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
         repeated = {code: name for code, name in self._early_reads.items() if self.code[code] > 1}
         # SQLite holds a read lock until the rows of a SELECT are fetched. A worker that is paused earlier blocks all
@@ -281,11 +351,21 @@ class _Recorder:
             self._startup[reached.name] = code
             self._startup_code.add(code)
 
+    def _note_arrival(self, reached: ReachedFailpoint) -> None:
+        report = reached.report
+        if report.kind is WorkerFailpointKind.JOB_START:
+            self._last_start = reached.name
+            self._after_last_job.clear()
+        elif is_subscription(report.label):
+            self._subscriptions.setdefault(Code.of(report), reached.name)
+        elif report.kind is WorkerFailpointKind.STATEMENT and not report.is_implicit:
+            self._after_last_job.setdefault(Code.of(report), reached.name)
+
     def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[WorkerEvent]:
         if reached.report.is_implicit:  # it changes nothing, and the worker's code cannot act on its result
             return frozenset()
         if self._follows_write(reached.report):
-            events = set(WorkerEvent)
+            events = set(WorkerEvent) - {WorkerEvent.ENQUEUED}  # see ``arrivals``
         elif reached.occurrence == 1:
             # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
             # what it read, so try only events that the worker survives.

@@ -5,10 +5,12 @@ from functools import partial
 from pathlib import Path
 
 from fencepost.gate.results import Check
+from fencepost.gate.workers.arrivals import check_arrival, check_early_jobs, check_idle_workers
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import RAISED, TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
+from fencepost.gate.workers.job_process import check_job_process
 from fencepost.gate.workers.retries import Retries
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.verdict import check_event
@@ -19,6 +21,10 @@ WorkerTrial = Callable[[Path], WorkerEvidence | None]
 
 TOGETHER_PART = "1"
 BACKLOG = "backlog"
+EARLY_JOBS = "before the worker starts"
+IDLE_WORKERS = "idle workers"
+ANY_PART = "all"
+"""This part stands for all of a technique that must be skipped, because its failpoints are unknown."""
 FIRST_ATTEMPT = "the first attempt"
 EVERY_ATTEMPT = "every attempt"
 FAILED_JOB = "a failed job"
@@ -31,7 +37,10 @@ def parts_by_technique(baseline: WorkerBaseline) -> dict[str, list[str]]:
     parts = {event.value: baseline.parts(event) for event in WorkerEvent}
     for event in (WorkerEvent.KILLED, WorkerEvent.HELD_UP):
         parts[event].append(FAILED_JOB)
-    return parts | {RAISED: [EVERY_ATTEMPT, FIRST_ATTEMPT], TOGETHER: [TOGETHER_PART, BACKLOG]}
+    parts |= {RAISED: [EVERY_ATTEMPT, FIRST_ATTEMPT], TOGETHER: [TOGETHER_PART, BACKLOG]}
+    if baseline.only_listens:
+        parts = {technique: [ANY_PART] for technique in parts}
+    return parts | {WorkerEvent.ENQUEUED.value: [IDLE_WORKERS, *baseline.arrivals, EARLY_JOBS]}
 
 
 def has_failing_job(check: Check) -> bool:
@@ -48,11 +57,22 @@ def trials_at_failpoint(
 ) -> list[WorkerTrial]:
     """Return the trials of an event. A read can go stale in two ways: its job has been started, or finished."""
     trial = partial(check_event, target, baseline, event=event, part=part)
+    if event is WorkerEvent.KILLED and part in baseline.in_job_process:
+        return [trial, partial(check_job_process, target, baseline, part=part)]
     if event is WorkerEvent.HELD_UP and part in baseline.fetches:
         return [trial, partial(trial, pause=Pause.BRIEF)]
-    if event is WorkerEvent.HELD_UP and part == baseline.first_start:
+    if event is WorkerEvent.HELD_UP and part == baseline.first_start and baseline.may_take_over:
         return [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
     return [trial]
+
+
+def trial_of_arrival(target: WorkerTarget, baseline: WorkerBaseline, part: str) -> WorkerTrial:
+    """Return the trial of a part of ``enqueued``."""
+    if part == EARLY_JOBS:
+        return partial(check_early_jobs, target, baseline)
+    if part == IDLE_WORKERS:
+        return partial(check_idle_workers, target, baseline)
+    return partial(check_arrival, target, baseline, part=part)
 
 
 def trials_with_failing_job(
@@ -71,7 +91,9 @@ def trials_with_failing_job(
     # A missing fence is the likeliest bug. These attempts fail once they resume.
     for start in retries.distinct_starts if event is WorkerEvent.HELD_UP else ():
         trial = partial(inject, part=start.name, failing=plan(start.failures + 1, start.earlier_backoffs_s))
-        trials += [trial, partial(trial, pause=Pause.UNTIL_TAKEOVER)]
+        trials.append(trial)
+        if baseline.may_take_over:
+            trials.append(partial(trial, pause=Pause.UNTIL_TAKEOVER))
     for failpoint in retries.failpoints:
         # A kill after a read leaves the same storage as an earlier kill.
         if failpoint.follows_write or event is WorkerEvent.HELD_UP:

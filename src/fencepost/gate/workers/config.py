@@ -117,6 +117,8 @@ def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
         except ValueError:
             choices = ", ".join(repr(guarantee.value) for guarantee in Guarantee)
             raise _invalid(module, "PROMISE", f"PROMISE must be one of {choices}, not {value!r}") from None
+    if WorkerEvent.ENQUEUED not in given:  # it injects no fault either
+        guarantees[WorkerEvent.ENQUEUED] = guarantees[TOGETHER]
     return guarantees
 
 

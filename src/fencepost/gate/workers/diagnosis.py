@@ -7,7 +7,7 @@ from fencepost.base.text import counted, shorten
 from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate, NextAttempt
 from fencepost.gate.workers.findings import (
@@ -17,6 +17,7 @@ from fencepost.gate.workers.findings import (
     JobForgotten,
     JobLost,
     JobNotReleased,
+    JobOverlooked,
     Leftover,
     ResultDropped,
     ResultOverwritten,
@@ -45,6 +46,7 @@ TRIGGERS = {
     WorkerEvent.HELD_UP: Trigger.PAUSE,
     WorkerEvent.UNANSWERED: Trigger.CONNECTION_LOSS,
     WorkerEvent.SLOW: Trigger.SLOW_JOB,
+    WorkerEvent.ENQUEUED: Trigger.ARRIVAL,
 }
 AFTER_DROPPED_RESULT = {
     None: "both attempts have succeeded, but neither is stored as a success",
@@ -72,13 +74,21 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
         trigger = Trigger.JOB_FAILURE
         condition = f"if {_failure(evidence.failing, evidence)}"
     elif evidence.backlog_s:
-        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, None, evidence.backlog_s)
+        setting = f"worker 1 starts {evidence.backlog_s:g} s later, and worker 2 while the first job is running"
+        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, setting=setting)
         location = _location_without_fault(problem, history)
         trigger = Trigger.BACKLOG
         condition = f"if it waits {evidence.backlog_s:g} s for its first worker"
+    elif evidence.arrival:
+        setting, condition = _arrival(evidence)
+        stuck = None if isinstance(problem, JobDuplicated) else history.workers[0]
+        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, setting=setting, stuck=stuck)
+        location = _location_without_fault(problem, history) if stuck is None else history.last_location(stuck)
+        trigger = Trigger.ARRIVAL
     else:
         crashed = problem.worker if isinstance(problem, WorkerCrashed) else None
-        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, crashed)
+        setting = f"{len(history.workers)} workers start at the same time" if len(history.workers) > 1 else ""
+        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, setting=setting, stuck=crashed)
         location = _location_without_fault(problem, history)
         if len(history.workers) > 1:
             trigger = Trigger.CONCURRENCY
@@ -99,6 +109,15 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
     )
 
 
+def _arrival(evidence: WorkerEvidence) -> tuple[str, str]:
+    """Describe when the jobs have arrived, as a remark for the timeline and as the end of the message."""
+    if evidence.arrival is Arrival.EARLY:
+        return "worker 1 starts", "if it is enqueued before the worker starts"
+    workers = len(evidence.history.workers)
+    setting = f"{workers} workers start; once they are idle, {len(evidence.later_jobs)} jobs are enqueued"
+    return setting, f"if it is enqueued while {workers} workers are idle"
+
+
 def _consequence(problem: WorkerProblem) -> str:  # noqa: C901, PLR0912 - one case for each problem
     match problem:
         case JobLost(job):
@@ -110,7 +129,7 @@ def _consequence(problem: WorkerProblem) -> str:  # noqa: C901, PLR0912 - one ca
             return f"job {job!r} is delayed"
         case JobForgotten(job):
             return f"job {job!r} is stuck until the worker exits"
-        case JobBlocked(job):
+        case JobBlocked(job) | JobOverlooked(job):
             return f"job {job!r} does not run"
         case EarlyRetry(job):
             return f"job {job!r} is retried before its back-off has ended"
@@ -154,6 +173,8 @@ def _condition(fault: WorkerFault, evidence: WorkerEvidence) -> str:
     """Describe the fault and its failpoint, as a clause that follows "if"."""
     moment = _moment(fault.failpoint.report, evidence.job, evidence.server)
     match fault.event:
+        case WorkerEvent.KILLED if fault.spares_main_process:
+            return f"only the job's process is killed {moment}"
         case WorkerEvent.KILLED:
             return f"the worker is killed {moment}"
         case WorkerEvent.STOPPED:
@@ -167,6 +188,8 @@ def _condition(fault: WorkerFault, evidence: WorkerEvidence) -> str:
             return f"the connection breaks before the response to {_verb(fault.failpoint.report)} arrives"
         case WorkerEvent.SLOW:
             return f"it takes {counted(math.ceil(fault.duration_s), 'second')} while another worker is running"
+        case WorkerEvent.ENQUEUED:
+            return f"it reaches the worker {moment}"
         case _:
             assert_never(fault.event)
 
@@ -201,12 +224,14 @@ def _location_without_fault(problem: WorkerProblem, history: History) -> Locatio
 def _difference(evidence: WorkerEvidence) -> Difference:  # noqa: C901, PLR0912 - one case for each problem
     problem = evidence.problem
     guarantee = evidence.guarantee.value
+    expected = "once, since nothing failed" if evidence.is_warning else guarantee
     match problem:
         case JobLost(job):
-            return Difference(f"job {job!r} completed", "0 times", "expected", (guarantee,))
+            return Difference(f"job {job!r} completed", "0 times", "expected", (expected,))
         case JobDuplicated(job, count):
-            expected = "once, since nothing failed" if evidence.is_warning else guarantee
             return Difference(f"job {job!r} completed", counted(count, "time"), "expected", (expected,))
+        case JobOverlooked(job):
+            return Difference(f"within two leases, job {job!r} completed", "0 times", "expected", ("it to run",))
         case JobNotReleased(job):
             return Difference(f"before the lease expired, job {job!r} completed", "0 times", "expected", (guarantee,))
         case JobForgotten(job):
@@ -265,23 +290,37 @@ def _notes(evidence: WorkerEvidence) -> list[str]:
         notes.append(f"the storage still has {', '.join(traces[:MAX_TRACES])}, as it does while a job is unfinished")
     if isinstance(evidence.problem, JobLost) and evidence.failing and evidence.failing.fate is Fate.DEAD_LETTER:
         notes.append("nor is it stored as a failed job, which it is after its last attempt if nothing else happens")
+    if evidence.arrival and isinstance(evidence.problem, JobOverlooked | JobLost):
+        outcome = "it ran" if isinstance(evidence.problem, JobOverlooked) else "it did not run even"
+        notes.append(f"{outcome} once another job had been enqueued and another worker had started")
     if isinstance(evidence.problem, ResultDropped):
         outlook = AFTER_DROPPED_RESULT[evidence.failing.next_attempt if evidence.failing else None]
         notes.append(
             f"the next worker then completed the job within its lease, but it is not stored as a success; {outlook}"
         )
-    if isinstance(evidence.problem, WorkerStalled):
-        if subscription := evidence.history.lost_subscription():
-            statement = shorten(subscription.subject, ERROR_WIDTH)
-            notes.append(f"the connection that had executed {statement} broke, and worker 1 did not execute that again")
-        notes.append("a supervisor restarts a worker only when it exits")
+    if isinstance(evidence.problem, WorkerStalled | JobForgotten):
+        notes.extend(_notes_on_live_worker(evidence))
     if (
         isinstance(evidence.problem, JobDuplicated)
-        and evidence.event in (None, WorkerEvent.SLOW)
+        and evidence.event in (None, WorkerEvent.SLOW, WorkerEvent.ENQUEUED)
         and not evidence.failing
     ):
         notes.extend(_notes_on_duplicate(evidence))
     return notes
+
+
+def _notes_on_live_worker(evidence: WorkerEvidence) -> list[str]:
+    """Return the notes for a worker that stays alive, but no longer does its work."""
+    no_restart = "a supervisor restarts a worker only when it exits"
+    if evidence.spares_main_process:
+        return [no_restart]
+    if isinstance(evidence.problem, JobForgotten):
+        return []
+    if subscription := evidence.history.lost_subscription():
+        statement = shorten(subscription.subject, ERROR_WIDTH)
+        lost = f"the connection that had executed {statement} broke, and worker 1 did not execute that again"
+        return [lost, no_restart]
+    return [no_restart]
 
 
 def _notes_on_duplicate(evidence: WorkerEvidence) -> list[str]:

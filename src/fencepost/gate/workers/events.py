@@ -24,15 +24,24 @@ class Pause(Enum):
     UNTIL_SETTLED = auto()  # after its lease, once its successor has finished
 
 
+class Arrival(Enum):
+    """When the jobs of ``enqueued`` arrive."""
+
+    EARLY = auto()  # before the worker starts
+    WHEN_IDLE = auto()  # once all workers have started, and wait for a job
+    AT_FAILPOINT = auto()
+
+
 class WorkerEvent(StrEnum):
     """What happens to a worker at a failpoint. The value is the name of the technique."""
 
-    KILLED = auto()  # all of its processes get SIGKILL
+    KILLED = auto()  # all of its processes get SIGKILL, or only that of its job
     STOPPED = auto()  # it gets the signal that asks it to shut down
     LIMITED = auto()  # its job exceeds the time limit
     HELD_UP = auto()  # it is suspended for longer than its lease
     UNANSWERED = auto()  # its connection breaks before the response to a statement arrives
     SLOW = auto()  # its job takes longer than the lease
+    ENQUEUED = auto()  # another job arrives, which is no fault
 
     def applies_to(self, report: FailpointReport, *, has_server: bool) -> bool:
         """Return whether this event can happen at the reported failpoint."""

@@ -4,11 +4,12 @@ from dataclasses import dataclass
 
 from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import Pause, WorkerEvent
+from fencepost.gate.workers.events import Arrival, Pause, WorkerEvent
 from fencepost.gate.workers.failing import Failing
 from fencepost.gate.workers.findings import (
     JobBlocked,
     JobDuplicated,
+    JobLost,
     JobProblem,
     Leftover,
     ResultOverwritten,
@@ -31,6 +32,8 @@ class WorkerFault:
     pause: Pause = Pause.UNTIL_SETTLED
     follows_fetch: bool = False
     """For a pause: whether the worker has only looked for a job so far."""
+    spares_main_process: bool = False
+    """For a kill: whether it strikes only the process at the failpoint."""
 
     @property
     def is_brief(self) -> bool:
@@ -51,6 +54,10 @@ class WorkerEvidence:
     """How long the first jobs of concurrent workers could wait for each other."""
     history: History
     jobs: tuple[str, ...]
+    """The jobs that were enqueued before the first worker started."""
+    later_jobs: tuple[str, ...] = ()
+    arrival: Arrival | None = None
+    """None unless the technique is ``enqueued``."""
     guarantee: Guarantee
     servers: tuple[ServerKind, ...]
     pending_words: frozenset[StoredWord]
@@ -62,6 +69,10 @@ class WorkerEvidence:
         return self.servers[0] if self.servers else None
 
     @property
+    def all_jobs(self) -> tuple[str, ...]:
+        return self.jobs + self.later_jobs
+
+    @property
     def job(self) -> str | None:
         """The affected job, if the problem concerns one."""
         return self.problem.job if isinstance(self.problem, JobProblem) else None
@@ -71,6 +82,8 @@ class WorkerEvidence:
         """Whether the problem breaks no promise of the check file."""
         if isinstance(self.problem, JobDuplicated):
             return not self.guarantee.forbids_duplicates
+        if isinstance(self.problem, JobLost):
+            return not self.guarantee.forbids_loss
         if isinstance(self.problem, ResultOverwritten):
             return not self.problem.is_harmful
         return isinstance(self.problem, Leftover | JobBlocked)
@@ -78,11 +91,15 @@ class WorkerEvidence:
     @property
     def is_staged(self) -> bool:
         """Whether the run did anything to its workers or its jobs, so that it does not rely on luck."""
-        return bool(self.fault or self.failing or self.backlog_s)
+        return bool(self.fault or self.failing or self.backlog_s or self.arrival is Arrival.EARLY)
 
     @property
     def event(self) -> WorkerEvent | None:
         return self.fault.event if self.fault else None
+
+    @property
+    def spares_main_process(self) -> bool:
+        return self.fault is not None and self.fault.spares_main_process
 
     @property
     def exceeded_grace_period(self) -> bool:

@@ -42,6 +42,14 @@ class JobForgotten:
 
 
 @dataclass(frozen=True)
+class JobOverlooked:
+    """A job is stored, but no worker notices it until another job arrives or another worker starts."""
+
+    kind: ClassVar = Kind.JOB_DELAYED
+    job: str
+
+
+@dataclass(frozen=True)
 class JobBlocked:
     """A job does not run while another one keeps failing. This is only a warning: the queue may keep their order."""
 
@@ -99,7 +107,7 @@ class WorkerCrashed:
 
 @dataclass(frozen=True)
 class WorkerStalled:
-    """After a broken connection, a worker neither runs a new job nor exits."""
+    """After a broken connection or the death of a child process, a worker neither runs a new job nor exits."""
 
     kind: ClassVar = Kind.WORKER_STALLED
     new_job: str
@@ -113,5 +121,6 @@ class Leftover:
     pending: StoredWord
 
 
-JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten | JobBlocked | EarlyRetry | ResultOverwritten
+JobDelayed = JobNotReleased | JobForgotten | JobOverlooked | JobBlocked
+JobProblem = JobLost | JobDuplicated | JobDelayed | EarlyRetry | ResultOverwritten
 WorkerProblem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover

@@ -158,6 +158,11 @@ class History:
         stack = tuple(site for site in step.stack if site not in self._sites_of_jobs and site.function != "<module>")
         return self._locator.locate(stack) or innermost(step.stack)
 
+    def last_location(self, worker: int) -> Location | None:
+        """Return the line of the last step of a worker."""
+        positions = [position for position, step in self.steps.items() if step.worker == worker]
+        return self.location_at(positions[-1]) if positions else None
+
     def location_of_crash(self, worker: int) -> Location | None:
         """Return the line of the last exception that this worker did not catch."""
         stacks = [

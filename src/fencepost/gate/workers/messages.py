@@ -13,7 +13,7 @@ MAX_FILES = 3
 
 SUMMARIES: dict[str, str] = {
     WorkerEvent.KILLED: (
-        "A worker is killed with all its processes, and the next one starts when the lease has expired."
+        "A worker is killed, and the next one starts when the lease has expired; or only the process of a job dies."
     ),
     WorkerEvent.STOPPED: (
         "A worker is asked to stop, and the next one starts immediately. Jobs must be finished or released."
@@ -22,6 +22,7 @@ SUMMARIES: dict[str, str] = {
     WorkerEvent.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
     WorkerEvent.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
     WorkerEvent.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
+    WorkerEvent.ENQUEUED: "Jobs arrive while workers are idle or busy, and as a worker is about to wait for one.",
     RAISED: "A job raises an exception, at its first attempt or at every one.",
     TOGETHER: "Several workers run concurrently, without any fault, also on jobs that have waited for long.",
 }
@@ -31,6 +32,12 @@ ADVICE = {
         Force.ADVICE,
         "When all jobs have completed, none is stored as unfinished.",
         "Such entries accumulate, and look like stuck jobs.",
+    ),
+    Kind.JOB_LOST: Clause(
+        "heard",
+        Force.ADVICE,
+        "A job runs whenever it is enqueued, unless its worker or its connection fails.",
+        "At-most-once delivery permits a loss, but each restart of the workers then loses jobs.",
     ),
     Kind.JOB_DUPLICATED: Clause(
         "once",
@@ -66,6 +73,10 @@ ONLY_ONE_WORKER = "only one worker runs at a time: the others exit, or wait with
 NO_OVERLAP = "the workers never competed for jobs: all but one started too late, exited, or were blocked"
 MACHINE_TOO_BUSY = "a job ran twice, but the machine is so busy that a heartbeat may have been late; lower -n"
 CANNOT_RESTART = "the worker exits, and a new one cannot import the check file; create the tables in make()"
+NEVER_IDLE = "the worker exits when it finds no job"
+CANNOT_ENQUEUE_LATER = "put() fails in a second process, or while a worker runs"
+PRODUCER_IS_LOCKED_OUT = "put() fails until the worker continues, as when that holds a lock"
+ONLY_LISTENS = "the worker runs only the jobs that arrive while it is idle; see enqueued"
 CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 
 

@@ -15,6 +15,7 @@ from fencepost.gate.workers.records import (
     Exited,
     HistoryFile,
     OrphansKilled,
+    ProcessKilled,
     Prolonged,
     Signaled,
     Started,
@@ -54,6 +55,11 @@ class RecordingDeployment(Deployment):
             self.history.append(OrphansKilled(self.index_of(worker)))
         super().kill_orphans(worker, orphans)
 
+    def kill_process(self, worker: PausedWorker) -> None:
+        self._has_signaled = True
+        self.history.append(ProcessKilled(self.index_of(worker.process)))
+        super().kill_process(worker)
+
     def disconnect(self, worker: PausedWorker) -> None:
         self.history.append(Disconnected(self.index_of(worker.process)))
         super().disconnect(worker)
@@ -62,10 +68,11 @@ class RecordingDeployment(Deployment):
         self.history.append(Prolonged(self.index_of(worker.process)))
         super().prolong_job(worker)
 
-    def put_more(self, job: str) -> bool:
-        for worker in self._running:
-            self.history.append(Enqueued(self.index_of(worker), job))
-        return super().put_more(job)
+    def start_producer(self, jobs: Sequence[str]) -> psutil.Popen:
+        for worker in self._running[:1]:  # a history keeps only the records of workers
+            for job in jobs:
+                self.history.append(Enqueued(self.index_of(worker), job))
+        return super().start_producer(jobs)
 
     def wait(
         self,

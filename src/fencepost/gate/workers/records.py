@@ -72,6 +72,11 @@ class Signaled(Record):
 
 
 @dataclass(frozen=True)
+class ProcessKilled(Record):
+    """The deployment kills the process of a job, and leaves the other processes of its worker alone."""
+
+
+@dataclass(frozen=True)
 class Disconnected(Record):
     """The deployment breaks a worker's connection before the response to a statement arrives."""
 
@@ -123,7 +128,7 @@ class OrphansKilled(Record):
     """The deployment kills the processes that have outlived the main process of a worker."""
 
 
-FaultRecord = Signaled | Disconnected | Prolonged
+FaultRecord = Signaled | ProcessKilled | Disconnected | Prolonged | Enqueued
 
 
 class HistoryFile:

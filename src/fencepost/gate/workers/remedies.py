@@ -4,7 +4,7 @@ from typing import assert_never
 
 from fencepost.deployment.protocol import JobStyle
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import (
     EarlyRetry,
@@ -13,6 +13,7 @@ from fencepost.gate.workers.findings import (
     JobForgotten,
     JobLost,
     JobNotReleased,
+    JobOverlooked,
     Leftover,
     ResultOverwritten,
     SlowShutdown,
@@ -25,12 +26,18 @@ from fencepost.storage.guard.addresses import ServerKind
 
 SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a race, and not an expired lease
 CLAIM_ONLY_IF_DUE = "a read can go stale: let the statement that claims a job check again that it is free and due"
+LISTEN_THEN_LOOK = "store each job; subscribe first, and then fetch jobs until none is left, also after each message"
+WATCH_CHILDREN = "notice when a child process dies, and then release its job and go on, or let the main process exit"
 FENCE = "give each claim a new token, and store a result or a retry only if the job still has that token"
 
 
-def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each problem
+def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case for each problem
     """Return the usual fix in one line."""
     match evidence.problem:
+        case JobForgotten() | WorkerStalled() if evidence.spares_main_process:
+            return WATCH_CHILDREN
+        case JobOverlooked():
+            return LISTEN_THEN_LOOK
         case JobLost():
             return _for_lost_job(evidence)
         case JobDuplicated():
@@ -55,7 +62,11 @@ def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each p
             assert_never(evidence.problem)
 
 
-def _for_lost_job(evidence: WorkerEvidence) -> str:  # noqa: C901 - one case for each trigger
+def _for_lost_job(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case for each trigger
+    if evidence.arrival:
+        return LISTEN_THEN_LOOK
+    if evidence.spares_main_process:
+        return "requeue a job whose process has died: acknowledge it only once that process has reported a success"
     if evidence.backlog_s:
         return "let a job expire only after it has been claimed, or give it more time to live than LEASE_S"
     if evidence.fault and evidence.fault.follows_fetch:
@@ -110,6 +121,8 @@ def _for_duplicate_without_fault(evidence: WorkerEvidence) -> str:
 
 
 def _for_duplicated_job(evidence: WorkerEvidence) -> str:
+    if evidence.arrival is Arrival.AT_FAILPOINT:
+        return "a job can be both announced and found: take a message only as a hint, and claim each job before it runs"
     if evidence.backlog_s:
         return "start the lease of a job when it is claimed, not when it is enqueued: set its heartbeat in the claim"
     if evidence.failing and evidence.event is WorkerEvent.HELD_UP:

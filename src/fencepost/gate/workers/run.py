@@ -20,7 +20,7 @@ from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, WorkerProblem
@@ -163,6 +163,8 @@ class WorkerRun:
     ) -> None:
         self.target = target
         self.jobs = jobs
+        self.later_jobs: Sequence[str] = ()
+        self.arrival: Arrival | None = None
         self.guarantee = guarantee
         self.traits = traits
         self.failing: Failing | None = None
@@ -184,6 +186,13 @@ class WorkerRun:
         """Let the jobs wait before the first worker starts."""
         self.backlog_s = seconds
         self.clock.advance(seconds)
+
+    def start_idle_workers(self, count: int) -> list[psutil.Popen]:
+        """Start workers on an empty queue, and let them do all that they do before they wait for a job."""
+        workers = [self.deployment.start_worker() for _ in range(count)]
+        self.deployment.wait(self.traits.settle_s, lambda: all(worker.poll() is not None for worker in workers))
+        self.deployment.wait(LATE_START_S, lambda: not any(map(_stays_busy, workers)))
+        return workers
 
     def start_paused(self, event: WorkerEvent, failpoint: str) -> PausedWorker:
         """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
@@ -207,6 +216,8 @@ class WorkerRun:
             backlog_s=self.backlog_s,
             history=History(self.deployment.history.read()),
             jobs=tuple(self.jobs),
+            later_jobs=tuple(self.later_jobs),
+            arrival=self.arrival,
             guarantee=self.guarantee,
             servers=self.target.servers,
             pending_words=frozenset(self.stored_pending_words()),
@@ -246,9 +257,10 @@ class WorkerRun:
         """Return the first job that has completed more often than the guarantee allows."""
         return self.repeated_job() if self.guarantee.forbids_duplicates else None
 
-    def repeated_job(self) -> JobDuplicated | None:
-        """Return the first job that has completed more than once, whatever the guarantee."""
-        for job, times in self.completions().items():
+    def repeated_job(self, among: Sequence[str] = ()) -> JobDuplicated | None:
+        """Return the first job, by default of ``jobs``, that has completed more than once, whatever the guarantee."""
+        for job in among or self.jobs:
+            times = self.deployment.completions[job]
             if times > 1:
                 return JobDuplicated(job, times)
         return None

@@ -21,7 +21,7 @@ from fencepost.gate.reproducer.fault_writer import Tool
 from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
-from fencepost.gate.workers.events import Pause, WorkerEvent
+from fencepost.gate.workers.events import Arrival, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import ALWAYS
 from fencepost.gate.workers.findings import (
@@ -31,6 +31,7 @@ from fencepost.gate.workers.findings import (
     JobForgotten,
     JobLost,
     JobNotReleased,
+    JobOverlooked,
     Leftover,
     ResultDropped,
     ResultOverwritten,
@@ -58,7 +59,7 @@ SOURCE = {source}
 
 def main():
     with scratch_deployment(__file__, CHECK_FILE, SOURCE, {options}) as deployment:
-        enqueue_or_exit(deployment, JOBS)
+        enqueue_or_exit(deployment, {first_jobs})
 {steps}
 
 
@@ -145,7 +146,8 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     code = TEMPLATE.format(
         import_signal="import signal\n" if evidence.event is WorkerEvent.STOPPED else "",
         imports="\n".join(_imports(tools)),
-        jobs=repr(list(evidence.jobs)) if evidence.is_staged else f"list({''.join(evidence.jobs)!r})",
+        jobs=repr(list(evidence.all_jobs)) if evidence.is_staged else f"list({''.join(evidence.all_jobs)!r})",
+        first_jobs=repr(list(evidence.jobs)) if evidence.later_jobs else "JOBS",
         file_name=f"{target.name}.py",
         source=_check_file_literal(target.source),
         options=", ".join(options),
@@ -176,6 +178,8 @@ def _steps(
     fault = evidence.fault
     if evidence.backlog_s:
         return _steps_with_backlog(config, traits, evidence)
+    if evidence.arrival:
+        return _steps_with_arrival(traits, evidence)
     if fault is None and evidence.failing:
         steps = [*_failing(evidence), "deployment.start_worker()", "deployment.settle()", *_backoff(evidence)]
         return [*steps, *[f"deployment.start_successor(delay_s={_lease(config)})"] * min(workers - 1, 2)], []
@@ -185,12 +189,19 @@ def _steps(
         if traits.has_long_jobs and workers > 1:
             steps.append("deployment.settle()  # the second round of jobs")
         return steps, []
+    return _steps_at_failpoint(config, traits, evidence, fault, workers)
 
+
+def _steps_at_failpoint(
+    config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence, fault: WorkerFault, workers: int
+) -> tuple[list[str], list[Tool]]:
     steps = _steps_to_failpoint(fault.failpoint.name, traits, evidence)
+    if fault.spares_main_process:
+        later_steps, tools = _steps_with_dead_job_process(config, traits, evidence)
+        return [*steps, *later_steps], tools
     if isinstance(evidence.problem, WorkerStalled):
-        limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
-        steps.append(f"has_reacted = takes_new_job(deployment, worker, {evidence.problem.new_job!r}, {limits})")
-        return steps, [worker_events.takes_new_job]
+        reaction = _reaction(worker_events.takes_new_job, evidence.problem, config, traits)
+        return [*steps, reaction], [worker_events.takes_new_job]
     if fault.event is WorkerEvent.SLOW:
         steps.append(f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})")
         return steps, [worker_events.outlast_lease]
@@ -200,6 +211,24 @@ def _steps(
     if workers >= AFTER_FINAL_KILL:
         tools.append(worker_events.kill_worker)
     return [*steps, *_steps_with_fault(config, fault, evidence, workers)], tools
+
+
+def _reaction(tool: Tool, problem: WorkerStalled, config: WorkerConfig, traits: WorkerTraits) -> str:
+    limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
+    return f"has_reacted = {tool.__name__}(deployment, worker, {problem.new_job!r}, {limits})"
+
+
+def _steps_with_dead_job_process(
+    config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence
+) -> tuple[list[str], list[Tool]]:
+    kill = "deployment.kill_process(worker)  # only the process of the job"
+    if isinstance(evidence.problem, WorkerStalled):
+        reaction = _reaction(worker_events.runs_new_job, evidence.problem, config, traits)
+        return [kill, reaction], [worker_events.runs_new_job]
+    steps = [kill, "deployment.settle()", f"deployment.clock.advance({_lease(config)})", "deployment.settle()"]
+    if len(evidence.history.workers) == 1:
+        return steps, []
+    return [*steps, f"kill_worker(deployment, worker, lease_s={_lease(config)})"], [worker_events.kill_worker]
 
 
 def _injector(fault: WorkerFault) -> Tool:
@@ -215,6 +244,21 @@ def _steps_with_backlog(
     steps = _steps_to_failpoint(f"{start_label(evidence.problem.job)} #1", traits, evidence)
     overlap = f"outlast_lease(deployment, worker, job_s={math.ceil(traits.settle_s)})  # far less than the lease"
     return [aging, *steps, overlap], [worker_events.outlast_lease]
+
+
+def _steps_with_arrival(traits: WorkerTraits, evidence: WorkerEvidence) -> tuple[list[str], list[Tool]]:
+    if evidence.fault:
+        steps = _steps_to_failpoint(evidence.fault.failpoint.name, traits, evidence)
+        arrival = f"enqueue_meanwhile(deployment, worker, {evidence.job!r}, timeout_s={math.ceil(traits.settle_s)})"
+        return [*steps, f"assert {arrival}", "deployment.settle()"], [worker_events.enqueue_meanwhile]
+    if evidence.arrival is Arrival.EARLY:
+        return ["deployment.start_worker()", "deployment.settle()"], []
+    return [
+        f"workers = [deployment.start_worker() for _ in range({len(evidence.history.workers)})]",
+        "deployment.settle()  # they become idle",
+        "assert deployment.put_more(*JOBS)",
+        "deployment.settle()",
+    ], []
 
 
 def _failing(evidence: WorkerEvidence) -> list[str]:
@@ -234,12 +278,14 @@ def _workers_needed(evidence: WorkerEvidence) -> int:
     """Return how many workers the reproducer starts. A delay shows only until a later worker recovers the job."""
     if isinstance(evidence.problem, JobNotReleased | SlowShutdown):
         return FIRST_SUCCESSOR
-    if isinstance(evidence.problem, JobForgotten):
+    if isinstance(evidence.problem, JobForgotten) and not evidence.spares_main_process:
         return SECOND_SUCCESSOR
     return len(evidence.history.workers)
 
 
 def _advances_clock(evidence: WorkerEvidence, workers: int) -> bool:
+    if evidence.arrival:
+        return False
     if evidence.backlog_s or _backoff(evidence):
         return not isinstance(evidence.problem, EarlyRetry)
     if evidence.fault is None:
@@ -287,11 +333,11 @@ def _steps_with_fault(config: WorkerConfig, fault: WorkerFault, evidence: Worker
 def _symptom(evidence: WorkerEvidence, workers: int) -> symptoms.Indicator:
     job = evidence.job if evidence.is_staged else None  # a race may hit any job
     match evidence.problem:
-        case JobLost() | JobNotReleased() | JobForgotten() | JobBlocked():
-            completed = (
-                len(evidence.history.completed_jobs(workers).intersection(evidence.jobs)) if evidence.is_staged else 1
-            )
-            return symptoms.MissingJob(job, max_missing=len(evidence.jobs) - completed)
+        case JobLost() | JobNotReleased() | JobForgotten() | JobOverlooked() | JobBlocked():
+            completed = len(evidence.history.completed_jobs(workers).intersection(evidence.all_jobs))
+            # Without a staged fault, the number differs from run to run.
+            expected = completed if evidence.is_staged else min(completed, 1)
+            return symptoms.MissingJob(job, max_missing=len(evidence.all_jobs) - expected)
         case JobDuplicated() | ResultOverwritten():  # for the latter, see ``_obstacle``
             return symptoms.DuplicatedJob(job)
         case EarlyRetry():

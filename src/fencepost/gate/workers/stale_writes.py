@@ -40,7 +40,8 @@ MAX_STALE_WRITES = 3  # such as a heartbeat, the release of the lease, and the n
 def await_successor(run: WorkerRun, stale: PausedWorker) -> PausedWorker | None:
     """Suspend a worker at the start of a job. Return the successor that has started the same job, also suspended."""
     delay_s = run.target.config.lease_s + STALE_TURN_S
-    successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
+    with run.clock.fast_forwarding():  # a successor may be blocked by a lock of the stale worker
+        successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
     if successor is None and not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
         post(Topic.UNCHECKED, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
     return successor

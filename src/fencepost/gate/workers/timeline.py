@@ -21,6 +21,7 @@ from fencepost.gate.workers.records import (
     Exited,
     OrphansKilled,
     Overwrote,
+    ProcessKilled,
     Prolonged,
     Record,
     Signaled,
@@ -33,6 +34,7 @@ MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never
 
 FAULT_TEXTS: dict[type[Record], str] = {
     OrphansKilled: "its child processes are killed",
+    ProcessKilled: "only the job's process is killed by SIGKILL",
     Disconnected: "the response is lost",
     Prolonged: "the job takes long",
 }
@@ -59,7 +61,7 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
         if position in shown:
             writer.add_step(position)
         elif isinstance(record, Enqueued):
-            if job is None:  # such a job only shows whether the worker has stalled
+            if job in (None, record.job):  # any other job only shows whether the worker has stalled
                 writer.add_remark(f"job {record.job!r} is enqueued")
         elif position not in history.steps:
             writer.add_action(record)
@@ -112,21 +114,22 @@ def _failures_and_reactions(history: History) -> set[int]:
 
 
 def timeline_without_fault(
-    history: History, jobs: Sequence[str], job: str | None, crashed: int | None, backlog_s: float = 0
+    history: History, jobs: Sequence[str], job: str | None, *, setting: str, stuck: int | None = None
 ) -> Timeline:
-    """Return the timeline of concurrent workers: one job, and the last steps of a worker that crashed."""
+    """Return the timeline of one job, and the last steps of the worker ``stuck``, which has crashed or only waits.
+
+    ``setting`` says how the workers have started, if that is of interest.
+    """
     shown = {position for position, step in history.steps.items() if not step.is_statement and step.subject == job}
     starts = history.starts_of(job)
     if later_starts := starts[MAX_STARTS:]:
         shown = {position for position in shown if position < later_starts[0]}
     shown.update(statement for start in starts[:MAX_STARTS] for statement in history.statements_before(start))
-    shown.update([position for position, step in history.steps.items() if step.worker == crashed][-CONTEXT_STATEMENTS:])
+    shown.update([position for position, step in history.steps.items() if step.worker == stuck][-CONTEXT_STATEMENTS:])
 
     writer = _Writer(history, jobs)
-    if backlog_s:
-        writer.add_remark(f"worker 1 starts {backlog_s:g} s later, and worker 2 while the first job is running")
-    elif len(history.workers) > 1:
-        writer.add_remark(f"{len(history.workers)} workers start at the same time")
+    if setting:
+        writer.add_remark(setting)
     for position, record in enumerate(history.records):
         if position in shown:
             writer.add_step(position)
@@ -194,7 +197,7 @@ class _Writer:
                 self.add(Role.NOTE, "resumes", worker)
             case Signaled(worker, number):
                 self.add(Role.FAULT, f"receives {number.name}", worker)
-            case OrphansKilled(worker) | Disconnected(worker) | Prolonged(worker):
+            case OrphansKilled(worker) | ProcessKilled(worker) | Disconnected(worker) | Prolonged(worker):
                 self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
             case Overwrote(worker, job):
                 self.add(Role.NOTE, f"the stored state of job {job!r} has changed", worker)

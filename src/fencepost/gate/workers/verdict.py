@@ -12,7 +12,6 @@ from fencepost.deployment.controller import PausedWorker
 from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, WorkerBaseline
-from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing
@@ -30,7 +29,7 @@ from fencepost.gate.workers.findings import (
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.stale_writes import MAX_STALE_WRITES, Takeover, resume_after_successor
-from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
+from fencepost.gate.workers.stalls import NEW_JOBS, blaming_only_new_stalls, has_stalled
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
 from fencepost.storage.busy import is_busy_message
@@ -72,10 +71,7 @@ def check_event(
             return check(new_directory(directory), looks_for_stall=looks_for_stall, stale_writes=stale_writes + 1)
         return evidence
 
-    evidence = check(directory, looks_for_stall=True)
-    if evidence and isinstance(evidence.problem, WorkerStalled) and _stalls_anyway(target, baseline, directory):
-        return check(new_directory(directory), looks_for_stall=False)
-    return evidence
+    return blaming_only_new_stalls(check, target, baseline.traits, directory)
 
 
 def concurrent_jobs(baseline: WorkerBaseline) -> Sequence[str]:
@@ -132,14 +128,6 @@ def _job_that_never_completes(run: WorkerRun) -> str | None:
     return None
 
 
-def _stalls_anyway(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> bool:
-    """Return whether the worker ignores new jobs even without a fault, as when it fetches jobs only at startup."""
-    with start_run(target, new_directory(directory), FEW_JOBS, Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
-        worker = run.deployment.start_worker()
-        run.deployment.wait(baseline.traits.settle_s)
-        return has_stalled(run, worker)
-
-
 def _crash_of(run: WorkerRun, worker: psutil.Popen) -> WorkerCrashed | None:
     status = worker.poll()
     if not status:
@@ -192,8 +180,8 @@ class _EventCheck:
                 self._pause()
             case WorkerEvent.UNANSWERED:
                 self._disconnect()
-            case WorkerEvent.SLOW:
-                raise ValueError("a slow job has a check of its own")
+            case WorkerEvent.SLOW | WorkerEvent.ENQUEUED:
+                raise ValueError(f"{self._fault.event} has a check of its own")
             case _:
                 assert_never(self._fault.event)
 
