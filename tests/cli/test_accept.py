@@ -102,7 +102,7 @@ def test_the_gate_and_the_plugin_keep_the_entries_of_each_other(tmp_path):
     (tmp_path / ACCEPTED).write_text(ENTRY)
     (tmp_path / FILE).write_text(COUNTERS)
     process = gate(tmp_path, RACES, "--seed", 1, "--accept")
-    assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: interleave)")
+    assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: part of interleave)")
     assert ENTRY in (tmp_path / ACCEPTED).read_text()
     before = entries(tmp_path)
     update_accepted(tmp_path / ACCEPTED, read_entries(tmp_path / ACCEPTED), [])

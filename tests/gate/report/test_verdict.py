@@ -130,6 +130,11 @@ def test_the_caveats_of_the_verdict_keep_their_wording():
     assert verdict_with_caveats(Verdict.VALID, rows) == expected
 
 
+def test_a_technique_that_has_run_is_not_named_as_untried():
+    rows = tabulate([PASSED, outcome(Status.SKIPPED)])
+    assert verdict_with_caveats(Verdict.VALID, rows) == "valid (not all was tried: part of kill)"
+
+
 def test_a_check_that_does_not_apply_is_no_caveat():
     result = Result(Status.SKIPPED, "there is no lock", is_applicable=False)
     rows = tabulate([PASSED, CheckOutcome("x.py::blocked[a]", Check("blocked", "a"), result)])

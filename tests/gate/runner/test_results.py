@@ -74,7 +74,7 @@ def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
     write_check_file(tmp_path, WITHOUT_FAILPOINTS)
     process = gate(tmp_path, "mine.py::kill[make]")
     assert "skipped make (the call has no failpoint, so" in process.stdout
-    assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: kill)")
+    assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: part of kill)")
 
 
 @pytest.mark.slow

@@ -146,12 +146,14 @@ def tabulate(outcomes: Iterable[CheckOutcome], unfinished: Iterable[tuple[str, C
 def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
     """Say which techniques of a valid run left a gap, or return None if there are none.
 
-    Scripts read the ``verdict:`` line, so this wording must not change.
+    Scripts read the ``verdict:`` line, so the words up to the colon must not change.
     """
     if verdict is not Verdict.VALID:
         return None
-    skipped = {row.technique for row in rows if row.has_gap}
-    return f"not all was tried: {', '.join(sorted(skipped))}" if skipped else None
+    has_run = {row.technique for row in rows if row.status is not Status.SKIPPED}
+    with_gap = sorted({row.technique for row in rows if row.has_gap})
+    names = [f"part of {technique}" if technique in has_run else technique for technique in with_gap]
+    return f"not all was tried: {', '.join(names)}" if names else None
 
 
 def verdict_with_caveats(verdict: Verdict, rows: Sequence[Row]) -> str:
