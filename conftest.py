@@ -11,7 +11,14 @@ from hypothesis.internal.conjecture import providers
 
 # By default, Hypothesis fails a test if an example is slow to draw or to run, as any example is on a busy machine.
 # Settings inherit from the profile when they are created, which can be before ``pytest_configure``.
-settings.register_profile("untimed", settings(), deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile(
+    "untimed",
+    settings(),
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    # In CI, the default is True, which ignores --hypothesis-seed. The seed in pyproject.toml keeps CI deterministic.
+    derandomize=False,
+)
 settings.load_profile("untimed")
 
 

@@ -26,7 +26,7 @@ from fencepost.postgres_proxy.wire import (
 
 pytestmark = pytest.mark.unit
 
-quick = settings(max_examples=100, derandomize=True, deadline=None, database=None)
+quick = settings(max_examples=100, deadline=None, database=None)
 small_messages = st.builds(WireMessage, st.sampled_from(FromClient), st.binary(max_size=30))
 large_messages = st.integers(2**16 - 10, 2**18).map(lambda size: WireMessage(FromClient.COPY_DATA, b"Q" * size))
 

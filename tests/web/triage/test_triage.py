@@ -125,7 +125,7 @@ def test_an_invalid_rank_is_refused(ranks, message):
         Declarations(**ranks)
 
 
-@settings(derandomize=True, max_examples=100)
+@settings(max_examples=100)
 @given(text=st.text(), encode=st.sampled_from([json.dumps, urlencode]))
 def test_any_text_in_a_payload_is_typed(text, encode):
     typed = payload_of("", "", encode({"title": text}).encode).words
