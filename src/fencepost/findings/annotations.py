@@ -19,18 +19,36 @@ _PROPERTY_ESCAPES = _MESSAGE_ESCAPES | str.maketrans({":": "%3A", ",": "%2C"})
 
 
 def workspace_of(environment: Mapping[str, str]) -> str | None:
-    """Return the directory of the repository, or None outside GitHub Actions."""
+    """Return the directory that holds the checkouts of the job, or None outside GitHub Actions."""
     if environment.get("GITHUB_ACTIONS") != "true":
         return None
     return environment.get("GITHUB_WORKSPACE") or os.curdir
 
 
+def repository_path(path: str | Path, workspace: str) -> str | None:
+    """Return the path by which GitHub knows a file, or None if the file is outside the workspace.
+
+    That is relative to the top level of the file's Git tree, since ``actions/checkout`` can put that anywhere in the
+    workspace. Without Git, it is relative to the workspace.
+    """
+    within = path_within(path, workspace)
+    if within is None:
+        return None
+    file = Path(within)
+    trees = [parent for parent in file.parents if os.path.exists(Path(workspace, parent, ".git"))]
+    for tree in trees:
+        # In a submodule, `.git` is a file. A path relative to that could name another file of the main repository.
+        if Path(workspace, tree, ".git").is_dir() or tree == trees[-1]:
+            return str(file.relative_to(tree))
+    return within
+
+
 def position_of(location: Location | None, fallback: Path, workspace: str) -> dict[str, str]:
     """Point to the location if that is in the repository, and otherwise to the other file."""
-    file = path_within(location.path, workspace) if location else None
+    file = repository_path(location.path, workspace) if location else None
     if location and file and not installed_path(file):  # a virtual environment may be inside the workspace
         return {"file": file, "line": str(location.line)}
-    file = path_within(fallback, workspace)
+    file = repository_path(fallback, workspace)
     return {"file": file} if file else {}
 
 

@@ -30,9 +30,28 @@ def test_a_bug_is_annotated_once_at_its_line():
     ]
 
 
-def test_the_path_is_relative_to_the_workspace():
-    (command,) = commands(found(), workspace=PROJECT.parent)
-    assert command.startswith(f"::error file={PROJECT.name}/settings.py,line=17,")
+@pytest.mark.parametrize(
+    ("clones", "linked", "expected"),
+    [
+        pytest.param([], [], "project/shop/settings.py", id="no repository"),
+        pytest.param(["."], [], "project/shop/settings.py", id="repository above the workspace"),
+        pytest.param(["work"], [], "project/shop/settings.py", id="workspace"),
+        pytest.param(["work/project"], [], "shop/settings.py", id="checkout with a path"),
+        pytest.param(["work", "work/project"], [], "shop/settings.py", id="checkout within another"),
+        pytest.param([], ["work/project"], "shop/settings.py", id="linked worktree"),
+        pytest.param(["work/project"], ["work/project/shop"], "shop/settings.py", id="submodule"),
+    ],
+)
+def test_the_path_is_relative_to_the_repository_or_else_to_the_workspace(clones, linked, expected, tmp_path):
+    file = tmp_path / "work/project/shop/settings.py"
+    file.parent.mkdir(parents=True)
+    for name in clones:
+        (tmp_path / name / ".git").mkdir()
+    for name in linked:
+        (tmp_path / name / ".git").write_text("gitdir: elsewhere\n")
+    diagnostic = replace(LOST_UPDATE, location=replace(WRITE, path=str(file)))
+    (command,) = commands(found(diagnostic), workspace=tmp_path / "work")
+    assert command.startswith(f"::error file={expected},line=17,")
 
 
 @pytest.mark.parametrize("path", [None, "/usr/lib/python3/shelve.py", f"{PROJECT}/.venv/site-packages/huey/api.py"])

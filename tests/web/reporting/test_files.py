@@ -150,6 +150,13 @@ def test_no_report_shows_a_password_or_obeys_the_application():
     assert "<script>" not in page
 
 
+def test_annotations_name_files_within_a_repository_below_the_workspace(tmp_path, monkeypatch):
+    (tmp_path / "project" / ".git").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "project")
+    *_, stale_entry = annotations(everything(), GITHUB | {"GITHUB_WORKSPACE": str(tmp_path)})
+    assert stale_entry.startswith("::warning file=accepted.toml,")
+
+
 def test_annotations_mark_each_new_cause_and_each_stale_entry():
     assert [line.split("::")[1] for line in annotations(everything(), GITHUB)] == [
         "error file=shop/views.py,line=17,title=Fencepost%3A lost-update",

@@ -3,9 +3,8 @@
 import os
 from collections.abc import Mapping
 
-from fencepost.findings.annotations import command, diagnostic_message, position_of, workspace_of
+from fencepost.findings.annotations import command, diagnostic_message, position_of, repository_path, workspace_of
 from fencepost.findings.layout import Level
-from fencepost.findings.paths import path_within
 from fencepost.web.reporting.presentation import describe_entry, remarks_on_other_parts
 from fencepost.web.reporting.report import Report
 
@@ -25,7 +24,7 @@ def annotations(report: Report, environment: Mapping[str, str] = os.environ) -> 
         message += [f"{remark.label}: {remark.text}" for remark in remarks_on_other_parts(report, cause)]
         commands.append(command(Level.ERROR, properties, message))
     commands += [command(Level.ERROR, {"title": "Fencepost"}, [problem]) for problem in report.problems]
-    file = path_within(report.options.accepted_path, workspace)
+    file = repository_path(report.options.accepted_path, workspace)
     properties = ({"file": file} if file else {}) | {"title": "Fencepost: stale entry"}
     stale = report.acceptance.stale_entries()
     return commands + [command(Level.WARNING, properties, [describe_entry(entry)]) for entry in stale]
