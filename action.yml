@@ -86,3 +86,4 @@ runs:
         name: ${{ inputs.artifact }}${{ strategy.job-total > 1 && format('-{0}-{1}', github.job, strategy.job-index) || '' }}
         path: ${{ steps.gate.outputs.results }}
         if-no-files-found: ignore
+        include-hidden-files: true # the files that show a bug can have names such as .data.tmp

@@ -85,6 +85,7 @@ def test_quoted_inputs_reach_the_gate_and_its_findings_reach_the_job(tmp_path):
     assert "take()" in job.summary.read_text()
     upload = ACTION["runs"]["steps"][-1]
     assert Path(job.evaluate(upload["with"]["path"]), "report.html").is_file()
+    assert upload["with"]["include-hidden-files"]  # such as a temporary file after a power loss
 
 
 @pytest.mark.parametrize("name", ["files", "requirements", "arguments"])

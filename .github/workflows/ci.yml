@@ -44,6 +44,7 @@ jobs:
           name: results-${{ github.job }}-${{ matrix.python }}
           path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
+          include-hidden-files: true
 
   # The tests that the README's command leaves out, and a sample of the mutation tests.
   slow:
@@ -82,6 +83,7 @@ jobs:
           name: results-${{ github.job }}-${{ matrix.python }}
           path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
+          include-hidden-files: true
 
   # Uses the action as another repository would.
   action:

@@ -12,6 +12,8 @@ _HEAD_OF_PAGE = re.compile(
     r"<!doctype html>\s*<html lang=\"en\">\s*(<head>\s*)?(<meta [^>]*>\s*)+"
     r"<title>Fencepost: (passed|failed|valid|invalid|unknown)</title>"
 )
+_NOT_UPLOADABLE = re.compile(r'[":<>|*?\r\n\\\ud800-\udfff]')
+"""What Windows forbids in a name, and the bytes that are not UTF-8. ``upload-artifact`` refuses or garbles them."""
 
 
 def create_results_directory(directory: Path) -> None:
@@ -19,6 +21,11 @@ def create_results_directory(directory: Path) -> None:
     if not directory.is_dir():
         directory.mkdir(parents=True, exist_ok=True)
         (directory / ".gitignore").write_text("*\n")
+
+
+def uploadable_name(name: str) -> str:
+    """Return a name for the results directory, with ``_`` for each character that an artifact of CI cannot have."""
+    return _NOT_UPLOADABLE.sub("_", name)
 
 
 def require_replaceable(path: Path, is_report: Callable[[str], bool], option: str) -> None:

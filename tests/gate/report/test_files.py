@@ -2,12 +2,14 @@
 
 import io
 import json
+import tarfile
 from dataclasses import replace
 
 import pytest
 
 from fencepost.findings.display import Display
 from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.building_blocks.example_database import example_database
 from fencepost.gate.report import summary, terminal, verdict_json
 from fencepost.gate.report.files import write_results
 from fencepost.gate.report.presentation import group_notes
@@ -118,6 +120,38 @@ def test_each_bug_gets_its_own_evidence(tmp_path):
     directories = [tmp_path / "disk-check_settings-power_cut", tmp_path / "disk-check_settings-power_cut-2"]
     assert [(directory / "data").read_text() for directory in directories] == ["first", "second"]
     assert group_notes(run, run.groups[1]) == [f"the damaged files from the `power_cut` check are in {directories[1]}"]
+
+
+def run_with_evidence(directory, files, **options):
+    run = run_of(found(name="power_cut[1]", files=files, **options), directory=directory)
+    assert write_results(run) == []
+    return run
+
+
+@pytest.mark.parametrize(
+    "name", [*(f"user{character}1" for character in '":<>|*?\r\n\\\udcff'), "12:00/log"], ids=ascii
+)
+def test_evidence_with_a_name_that_cannot_be_uploaded_is_in_an_archive(name, tmp_path):
+    files = {name: b"torn", "logs/.hidden": b""}
+    run = run_with_evidence(tmp_path, files)
+    path = tmp_path / "disk-check_settings-power_cut.tar"
+    assert list(tmp_path.glob("disk-*")) == [path]
+    with tarfile.open(path) as archive:
+        assert {member.name: archive.extractfile(member).read() for member in archive} == files
+    assert group_notes(run, run.groups[0]) == [f"the damaged files from the `power_cut` check are in {path}"]
+
+
+def test_evidence_replaces_that_of_an_earlier_run_in_either_form(tmp_path):
+    for name, suffix in [("data", ""), ("user:1", ".tar"), (".data", "")]:
+        run_with_evidence(tmp_path, {name: b""})
+        assert [path.name for path in tmp_path.glob("disk-*")] == [f"disk-check_settings-power_cut{suffix}"]
+
+
+def test_the_name_of_a_check_file_does_not_prevent_an_upload(tmp_path):
+    run_with_evidence(tmp_path, {"data": b""}, file="check_why?.py")
+    example_database(str(tmp_path / "examples"), "check_why?").save(b"key", b"value")
+    assert [path for path in tmp_path.rglob("*") if set(path.name) & set(":?")] == []
+    assert (tmp_path / "disk-check_why_-power_cut" / "data").exists()
 
 
 def test_the_summary_shows_a_bug_once():

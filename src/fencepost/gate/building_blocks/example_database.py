@@ -5,6 +5,7 @@ from collections.abc import Iterable
 
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 
+from fencepost.findings.report_files import uploadable_name
 from fencepost.storage.guard.addresses import ServerKind, parse_option
 from fencepost.storage.guard.rules import guard
 
@@ -14,7 +15,7 @@ def example_database(location: str, target_name: str) -> ExampleDatabase | None:
     if not location:
         return None
     if "://" not in location:
-        return DirectoryBasedExampleDatabase(os.path.join(location, target_name))
+        return DirectoryBasedExampleDatabase(os.path.join(location, uploadable_name(target_name)))
     url = parse_option("--examples", location, ServerKind.REDIS)
 
     from hypothesis.extra.redis import RedisExampleDatabase  # noqa: PLC0415 - needs the package redis

@@ -115,7 +115,7 @@ def group_notes(run: Run, group: Group) -> list[str]:
         notes.append("--strict treats this warning as an error")
     if evidence := run.evidence.get(group):
         notes.append(
-            f"the damaged files from the `{evidence.technique}` check are in {relative_path(evidence.directory)}"
+            f"the damaged files from the `{evidence.technique}` check are in {relative_path(evidence.location)}"
         )
     if others := _other_guarantees(group):
         notes.append(f"the same line also breaks {listed(others)}")
