@@ -65,7 +65,7 @@ class Operation:
     @cached_property
     def optional(self) -> set[str]:
         """The parameters with a default in the model. A program gets them by name, so they may follow ``fault``."""
-        parameters = inspect.signature(self.model).parameters.values()
+        parameters = inspect.signature(self.model).parameters.values()  # noqa: TID251 - a model imports all its types
         return {parameter.name for parameter in parameters if parameter.default is not parameter.empty}
 
     def apply(self, state: State, values: Sequence[Any]) -> tuple[State, object]:

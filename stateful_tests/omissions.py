@@ -2,8 +2,9 @@
 
 import ast
 import inspect
+import sys
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from chaos.targets import Target, Worker
@@ -48,7 +49,7 @@ def check_functions(program: Program, test: Any) -> None:
         )
     for operation in program.target.operations:
         if operation.is_transaction and (function := getattr(program.module, operation.name, None)):
-            _con, *parameters = (name for name in inspect.signature(function).parameters if name != "fault")
+            _con, *parameters = (name for name in _parameter_names(function) if name != "fault")
             declared = {argument.name.partition(".")[0] for argument in operation.arguments}
             for name in parameters[len(declared) :]:
                 raise _undeclared_parameter(operation, name, file)
@@ -62,6 +63,16 @@ def _public_functions(program: Program) -> Iterator[str]:
         is_public = is_own or name in getattr(module, "__all__", ())
         if is_public and callable(value) and not isinstance(value, type):
             yield name
+
+
+def _parameter_names(function: Callable[..., object]) -> list[str]:
+    """Return the names of the parameters, without evaluating annotations, which may be meant only for type checkers."""
+    options = {}
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
+
+        options["annotation_format"] = Format.STRING
+    return list(inspect.signature(function, **options).parameters)  # noqa: TID251 - the harness cannot import the engine
 
 
 def _undeclared_parameter(operation: Operation, name: str, file: str) -> Undeclared:
@@ -78,7 +89,7 @@ def _undeclared_parameter(operation: Operation, name: str, file: str) -> Undecla
 
 def check_declarations() -> None:
     for operation in QUEUE:
-        _, *parameters = inspect.signature(operation.model).parameters
+        _, *parameters = _parameter_names(operation.model)
         for name in parameters[len(operation.arguments) :]:
             raise _undeclared_parameter(operation, name, "model/worker.py")
         if operation.caller is None:

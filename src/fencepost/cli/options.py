@@ -1,12 +1,12 @@
 """The parsed options of each command. ``fencepost.cli.parser`` has their help texts."""
 
-import inspect
 from argparse import Namespace
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self, TypeVar
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.signatures import signature_of
 from fencepost.cli.config import ProjectConfig
 from fencepost.findings.data_layers import DataLayer
 from fencepost.gate.report.options import ReportOptions
@@ -163,7 +163,7 @@ class JudgeOptions:
 
 def _filled(cls: type[OptionsT], arguments: Namespace, **given: object) -> OptionsT:
     """Return an instance in which each field that is not given has the value of the argument with its name."""
-    names = [name for name in inspect.signature(cls).parameters if name not in given]
+    names = [name for name in signature_of(cls).parameters if name not in given]
     return cls(**{name: getattr(arguments, name) for name in names}, **given)
 
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import inspect
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
@@ -10,6 +9,7 @@ from typing import Any, NamedTuple
 
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.imports import ModulePatch, when_imported
+from fencepost.base.signatures import signature_of
 
 LIBPQ_VARIABLES = {
     "host": "PGHOST",
@@ -146,7 +146,7 @@ def patch_asyncpg(hook: ConnectHook, connect_utils: Any) -> AbstractContextManag
 
 def patch_pg8000(hook: ConnectHook, core: Any) -> AbstractContextManager[None]:
     original = core.CoreConnection.__init__
-    signature = inspect.signature(original)
+    signature = signature_of(original)
     # In releases that have this parameter, None means "try TLS", and loads all root certificates for each connection.
     no_tls = False if "startup_params" in signature.parameters else None
 

@@ -1,8 +1,8 @@
 """Calls the user's ``check`` and ``reset`` between executions, and sees which statements they run."""
 
-import inspect
 from collections.abc import Callable, Sequence
 
+from fencepost.base.signatures import signature_of
 from fencepost.base.text import shorten
 from fencepost.races.oracle import is_failed_assertion
 from fencepost.races.values import error_text
@@ -79,7 +79,7 @@ class Invariant:
 def takes_arguments(function: Callable[..., object]) -> bool:
     """Return whether a function has a positional parameter without a default, or ``*args``."""
     try:
-        parameters = inspect.signature(function).parameters.values()
+        parameters = signature_of(function).parameters.values()
     except ValueError:  # some built-in functions have no signature
         return False
     return any(

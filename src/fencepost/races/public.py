@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import Terminated, postponing_termination
+from fencepost.base.signatures import signature_of
 from fencepost.base.text import one_line, shorten
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.races.callbacks import takes_arguments
@@ -232,7 +233,7 @@ def _function(name: str, value: object) -> Callable[..., object]:
 
 def _require_arguments(name: str, function: Callable[..., object], count: int, remedy: str) -> None:
     try:
-        signature = inspect.signature(function, follow_wrapped=False)  # a decorator may supply arguments
+        signature = signature_of(function, follow_wrapped=False)  # a decorator may supply arguments
     except ValueError:  # some built-in functions have no signature
         return
     try:

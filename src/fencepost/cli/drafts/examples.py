@@ -9,20 +9,20 @@ from typing import ForwardRef
 
 from fencepost.gate.reproducer.literals import is_literal
 from fencepost.gate.target.arguments import EXAMPLES_BY_TYPE, examples_of
-from fencepost.gate.target.functions import signature_of
+from fencepost.gate.target.functions import signature_or_guess
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 
 
 def parameters_of(function: Callable[..., object]) -> list[Parameter]:
     """Return the parameters, with each annotation that is only a name replaced by its type, as far as possible."""
-    parameters = signature_of(function).parameters.values()
+    parameters = signature_or_guess(function).parameters.values()
     return [each.replace(annotation=_resolved(each.annotation, function)) for each in parameters]
 
 
 def result_types(function: Callable[..., object]) -> tuple[object, ...]:
     """Return the types that a function may return, according to its annotation."""
-    return options_of(_resolved(signature_of(function).return_annotation, function))
+    return options_of(_resolved(signature_or_guess(function).return_annotation, function))
 
 
 def options_of(annotation: object) -> tuple[object, ...]:

@@ -27,7 +27,7 @@ from fencepost.cli.drafts.examples import parameters_of, result_types
 from fencepost.cli.drafts.package import Package
 from fencepost.cli.drafts.storages import StorageArgument
 from fencepost.cli.drafts.variables import CallGraph, names_used_by, redirections
-from fencepost.gate.target.functions import signature_of
+from fencepost.gate.target.functions import signature_or_guess
 
 MAX_OPERATIONS = 12  # a module may have hundreds of functions, and each one multiplies the states to explore
 INTERACTIVE_NAMES = {"argv", "input", "parse_args", "stdin"}
@@ -80,7 +80,7 @@ def _is_own_function(value: object, package: Package) -> bool:
 def _only_connects(function: Callable[..., object]) -> bool:
     """Return whether a function seems to provide a connection for the others."""
     is_context_manager = inspect.isgeneratorfunction(inspect.unwrap(function))
-    returned = str(signature_of(function).return_annotation)
+    returned = str(signature_or_guess(function).return_annotation)
     return is_context_manager or bool(CONNECTION_TYPE.search(returned) or CONNECTING_NAME.fullmatch(function.__name__))
 
 

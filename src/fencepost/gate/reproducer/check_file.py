@@ -34,7 +34,7 @@ ADAPTERS = Path(__file__).parents[1] / "exercises"
 """The directory with the check files of the exercises, which are Fencepost's own."""
 
 FILE_NAME_PREFIXES = ("check_", "test_")
-MEANINGLESS_NAMES = {"self", "cls", "first"}  # ``signature_of`` makes up the last one
+MEANINGLESS_NAMES = {"self", "cls", "first"}  # ``signature_or_guess`` makes up the last one
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,6 @@ import ast
 import copy
 import functools
 import inspect
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -14,6 +13,7 @@ from inspect import Parameter
 from types import ModuleType
 from typing import Any
 
+from fencepost.base.signatures import signature_of
 from fencepost.gate.target.syntax import Definition, bindings, contains, location_of, rebound_globals
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
@@ -129,9 +129,9 @@ def function_of(module: ModuleType, name: str) -> CheckFunction:
 def _describe(module: ModuleType, name: str, function: Callable[..., object]) -> CheckFunction:
     statement = bindings(module).get(name)
     original = function
-    if _is_variadic(signature_of(function)):  # a decorator without functools.wraps hides the real parameters
+    if _is_variadic(signature_or_guess(function)):  # a decorator without functools.wraps hides the real parameters
         original = _undecorated(module, statement) or function
-    signature = signature_of(original)
+    signature = signature_or_guess(original)
 
     already_bound = function.keywords if isinstance(function, functools.partial) else {}
     parameters = [parameter for parameter in signature.parameters.values() if parameter.name not in already_bound]
@@ -154,15 +154,11 @@ def _describe(module: ModuleType, name: str, function: Callable[..., object]) ->
     )
 
 
-def signature_of(function: Callable[..., object]) -> inspect.Signature:
-    """Return the signature, even if its annotations name things that are imported only for type checking."""
+def signature_or_guess(function: Callable[..., object]) -> inspect.Signature:
+    """Return the signature. A builtin that has none is assumed to take the handle and anything else."""
     try:
-        if sys.version_info >= (3, 14):
-            from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
-
-            return inspect.signature(function, annotation_format=Format.FORWARDREF)
-        return inspect.signature(function)
-    except ValueError:  # some builtins have no signature: assume that they take the handle and anything else
+        return signature_of(function)
+    except ValueError:
         first = Parameter("first", Parameter.POSITIONAL_ONLY)
         rest = Parameter("rest", Parameter.VAR_POSITIONAL)
         return inspect.Signature([first, rest])

@@ -1,7 +1,6 @@
 """The pytest hooks for regression tests. ``_fencepost_pytest`` registers them only if it has collected such a test."""
 
 import contextlib
-import inspect
 from collections.abc import Generator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
@@ -13,6 +12,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.private import UnsupportedRelease
 from fencepost.base.pytest_private import check_for_regression_tests, copy_node_id, run_test
+from fencepost.base.signatures import signature_of
 from fencepost.races.public import RaceFound
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.postgres.server import Databases, choose_server
@@ -67,7 +67,7 @@ def _drop_automatic_fixtures(test: pytest.Item) -> None:
     They are meant for the application, and the original gets them. A frozen clock would break the race itself.
     """
     if isinstance(test, pytest.Function):
-        requested = set(inspect.signature(test.function).parameters)
+        requested = set(signature_of(test.function).parameters)
         requested.update(name for mark in test.iter_markers("usefixtures") for name in mark.args)
         test.fixturenames = [name for name in test.fixturenames if name in requested]
 

@@ -9,7 +9,6 @@ storage is shared anyway: the database, and Redis if the examiner can start one.
 import contextvars
 import functools
 import importlib
-import inspect
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from types import BuiltinFunctionType, SimpleNamespace
@@ -17,6 +16,7 @@ from typing import Any, NoReturn, Protocol
 
 from fencepost.base.heap import instances_of
 from fencepost.base.patching.attributes import patch_permanently
+from fencepost.base.signatures import signature_of
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.recordings import CLIENT_PACKAGES
@@ -177,7 +177,7 @@ def _share_operations(backend: type, names: Iterable[str], memory: _Memory, link
 
 
 def _shared(name: str, operation: Callable[..., Any], memory: _Memory, link: ExaminerLink) -> Callable[..., Any]:
-    signature = inspect.signature(operation)
+    signature = signature_of(operation)
 
     @functools.wraps(operation)
     def shared(cache: Any, *arguments: Any, **options: Any) -> Any:

@@ -1,12 +1,12 @@
 """Watches which variables of a function hold model instances, so that a fix can name a row to lock."""
 
-import inspect
 import sys
 import threading
 from collections.abc import Iterator, Mapping
 from types import FrameType
 from typing import Any, NamedTuple
 
+from fencepost.base.signatures import signature_of
 from fencepost.web.adapters.orms import sqlalchemy_instances
 from fencepost.web.adapters.orms.sqlalchemy_sessions import async_session_of
 from fencepost.web.data.units import FunctionName
@@ -96,7 +96,7 @@ def _django_variable(frame: FrameType, name: str, model: Any, key: str, instance
     router = sys.modules["django.db"].router
     if router.db_for_write(model, instance=instance) != router.db_for_write(model):  # it was loaded with `using()`
         source += f".using({name}._state.db)"
-    takes_query = "from_queryset" in inspect.signature(model.refresh_from_db).parameters
+    takes_query = "from_queryset" in signature_of(model.refresh_from_db).parameters
     return Variable(name, model._meta.db_table, expression, key, source, refreshes_from_query=takes_query)
 
 

@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import importlib
-import inspect
 import operator
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
@@ -11,6 +10,7 @@ from typing import Any, NoReturn
 from fencepost.base.heap import instances_of
 from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.private import Library
+from fencepost.base.signatures import signature_of
 from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
@@ -52,7 +52,7 @@ def _call_of_task(huey: Any, task: Any) -> Call:
 def _describe(wrapper: Any, /, *args: object, **kwargs: object) -> Call:
     def run(attempt: DeliveryAttempt) -> None:
         task = wrapper.task_class(args, kwargs, id=attempt.message.id)
-        if wrapper.context and "task" in inspect.signature(wrapper.func).bind_partial(*args, **kwargs).arguments:
+        if wrapper.context and "task" in signature_of(wrapper.func).bind_partial(*args, **kwargs).arguments:
             _deliver(wrapper.huey, task, lambda: wrapper.func(*args, **kwargs), attempt)  # with the test's own task
         else:
             _deliver(wrapper.huey, task, task.execute, attempt)
@@ -79,7 +79,7 @@ def _has_acks(huey: Any) -> bool:
     no_ack = getattr(importlib.import_module("huey.storage").BaseStorage, "ack", None)
     if no_ack is None or getattr(storage_class, "ack", no_ack) is no_ack:
         return False
-    option = inspect.signature(storage_class).parameters.get("acks")
+    option = signature_of(storage_class).parameters.get("acks")
     configured = huey.storage_kwargs.get("acks", option is None or option.default)
     return bool(getattr(huey.storage, "acks", configured))
 
