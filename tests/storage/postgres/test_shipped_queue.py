@@ -107,16 +107,16 @@ def test_the_code_that_both_queues_share_is_identical(start, end):
 
 def test_a_file_is_moved_with_its_leases(tmp_path, url):
     file = str(tmp_path / "queue.db")
-    old_queue = worker.open_queue(file)
-    for name in "abc":
-        worker.enqueue(old_queue, job(name), NOW_MS, DEADLINE_MS)
-    ticket = worker.claim(old_queue, "w", NOW_MS)
-    assert ticket
+    with contextlib.closing(worker.open_queue(file)) as old_queue:
+        for name in "abc":
+            worker.enqueue(old_queue, job(name), NOW_MS, DEADLINE_MS)
+        ticket = worker.claim(old_queue, "w", NOW_MS)
+        assert ticket
 
-    assert worker_postgres.move(file, url) == 3
+        assert worker_postgres.move(file, url) == 3
 
-    with pytest.raises(sqlite3.OperationalError):
-        worker.claim(old_queue, "w", NOW_MS)
+        with pytest.raises(sqlite3.OperationalError):
+            worker.claim(old_queue, "w", NOW_MS)
     with pytest.raises(sqlite3.OperationalError):
         worker.open_queue(file)
     with contextlib.closing(worker_postgres.open_queue(url)) as new_queue:
