@@ -196,6 +196,17 @@ class TestLocksInMemory:
         assert waits_in(executions) == {Wait.HIDDEN}
         assert coverage.complete
 
+    def test_a_python_lock_may_share_its_line_with_a_request(self, memory):
+        lock = threading.Lock()
+
+        def locked_increment():
+            with lock, memory.locked("l", can_time_out=False):
+                increment(memory)
+
+        values, _, coverage = explore(memory, locked_increment, locked_increment)
+        assert values == {2}
+        assert coverage.complete
+
     def test_an_actor_may_start_while_another_turns_off_its_tracing(self, memory, monkeypatch):
         monkeypatch.setattr(participant, "STALL_TIMEOUT_S", 5)
         lock = threading.Lock()

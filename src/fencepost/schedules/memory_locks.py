@@ -31,6 +31,7 @@ class MemoryLocks:
 
     def __init__(self) -> None:
         self._sites: set[CallSite | None] = set()
+        self._pause_on_waking: Callable[[], None] | None = None
 
     def expect(self, site: CallSite | None) -> None:
         """Prepare later executions for a wait at this line. None stands for a wait outside the code under test."""
@@ -44,7 +45,8 @@ class MemoryLocks:
             raise HiddenWait(actor.number, site)
         usual_tracer = frame.f_trace
 
-        def pause(_frame: FrameType, _event: str, _argument: object) -> Any:
+        def pause(*_event: object) -> Any:
+            self._pause_on_waking = None
             frame.f_trace_opcodes = False
             frame.f_trace = usual_tracer
             actor.pause_after_hidden_wait()
@@ -52,6 +54,7 @@ class MemoryLocks:
             return usual_tracer
 
         _sleepers[actor] = has_woken
+        self._pause_on_waking = pause
         frame.f_trace_opcodes = True
         frame.f_trace = pause
 
@@ -68,12 +71,20 @@ class MemoryLocks:
                     pass
             return trace_line
 
+        def trace_call(frame: FrameType, _event: str, _argument: object) -> Any:
+            # Since Python 3.13, a thread that runs the same function turns off the sleeper's events for opcodes. The
+            # rest of its line must still make no request, and each request begins with a call.
+            if self._pause_on_waking:
+                self._pause_on_waking()
+            return trace_line if is_under_test(frame) else None
+
         other_tracer = sys.gettrace()
-        _set_tracer(lambda frame, _event, _argument: trace_line if is_under_test(frame) else None)
+        _set_tracer(trace_call)
         try:
             yield
         finally:
             _set_tracer(other_tracer)
+            self._pause_on_waking = None
             _sleepers.pop(actor, None)
 
     def _must_pause(self, frame: FrameType) -> bool:
