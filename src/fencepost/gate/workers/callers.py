@@ -50,6 +50,7 @@ def _find_stack(backend_pid: int) -> Stack | None:
 
 def _thread_stacks() -> Iterator[Stack]:
     innermost_frames = current_frames()
+    del innermost_frames[threading.get_ident()]  # it would form a cycle that keeps the variables of all threads alive
     for thread in threading.enumerate():
         innermost = innermost_frames.get(thread.ident or 0)
         if innermost and thread.native_id and thread.name != PROXY_THREAD_NAME:
