@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import socket
 import threading
 import time
 
@@ -9,11 +10,15 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox, Topic
+from fencepost.drivers.resp import encode_commands
+from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.interception.instruments import Instruments
-from fencepost.storage.redis.clock import ClockSync
+from fencepost.storage.redis.clock import MAX_PACKETS_PER_MS, ClockSync
 from fencepost.storage.time.clock import START
+from fencepost.storage.time.server_clock import ServerClock
 from tests.storage.redis.test_own_server import start_storage
 
+NULL_ARRAY = b"*-1\r\n"
 READ_TIME = "return redis.call('TIME')"
 READERS = {
     "command": lambda client: client.time(),
@@ -31,6 +36,12 @@ def instruments():
 @pytest.fixture
 def directory(tmp_path):
     return tmp_path / "storage"
+
+
+def connect(storage, directory):
+    """Return a plain connection to the server. Only a test that fails reaches its timeout."""
+    url = ServerURL.parse(storage.address(directory))
+    return socket.create_connection((url.host, url.port), timeout=30)
 
 
 def microseconds(reading):
@@ -126,6 +137,57 @@ def test_the_next_command_sees_a_wait_of_one_second(instruments, resources, dire
         client.set("lease", 1, px=900)
         instruments.clock.advance(1)
         assert not client.exists("lease")
+
+
+def test_the_next_command_sees_a_wait_of_two_milliseconds(instruments, resources, directory):
+    _, client = start_storage(instruments, resources, directory)
+    for _ in range(200):
+        client.set("lease", 1, px=1)
+        assert client.exists("lease")
+        instruments.clock.advance(0.002)
+        assert not client.exists("lease")
+
+
+def test_a_loop_that_waits_exactly_for_the_rest_of_a_lease_ends(instruments, resources, directory):
+    _, client = start_storage(instruments, resources, directory)
+    client.set("lease", 1, px=900)
+    for _ in range(MAX_PACKETS_PER_MS):
+        instruments.clock.advance(client.pttl("lease") / 1000)
+        if not client.exists("lease"):
+            break
+    assert not client.exists("lease")
+
+
+def test_only_the_wait_with_a_timeout_ends_in_a_packet_that_has_both_kinds(instruments, resources, directory):
+    storage, client = start_storage(instruments, resources, directory)
+    with connect(storage, directory) as connection:
+        connection.sendall(encode_commands(["BLPOP", "empty", 1], ["BLPOP", "jobs", 0]))
+        assert connection.recv(99) == NULL_ARRAY
+        client.rpush("jobs", "first")
+        assert b"first" in connection.recv(99)
+
+
+def test_an_unread_response_is_not_taken_for_that_of_a_blocking_command(instruments, resources, directory):
+    storage, _ = start_storage(instruments, resources, directory)
+    with connect(storage, directory) as connection, connection.makefile("rb") as responses:
+        connection.sendall(encode_commands(["INCR", "a"]))
+        connection.recv(1, socket.MSG_PEEK)
+        connection.sendall(encode_commands(["BLPOP", "empty", 1]))
+        assert [responses.readline(), responses.readline()] == [b":1\r\n", NULL_ARRAY]
+
+
+def test_a_blocking_command_of_a_client_that_bypasses_the_interceptor_times_out(instruments, resources, directory):
+    storage, _ = start_storage(instruments, resources, directory)
+    with connect(storage, directory) as connection:
+        os.write(connection.fileno(), encode_commands(["BLPOP", "empty", 0.01]))
+        assert connection.recv(99) == NULL_ARRAY
+
+
+def test_a_clock_that_the_server_ignores_is_reported(instruments, server, tmp_path, monkeypatch):
+    monkeypatch.setattr("fencepost.storage.redis.clock.MAX_STALE_READINGS", 3)
+    sync = ClockSync(server.url, instruments.clock, ServerClock(tmp_path / "time", instruments.clock))
+    with instruments.clock.frozen(), pytest.raises(ConfigError, match="did not adopt the simulated time"):
+        sync.sync()
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ import os
 import socket
 import weakref
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -18,20 +19,21 @@ from fencepost.storage.redis.footprints import CommandTable, as_reads, has_chang
 from fencepost.storage.redis.interceptor import describe_commands
 from fencepost.storage.redis.responses import execute_packet
 
-_WAITS_FOR_REPLICAS = (b"WAIT", b"WAITAOF")
 _PUBLISH = (b"PUBLISH", b"SPUBLISH")
 
 _SUBSCRIPTIONS = (b"SUBSCRIBE", b"PSUBSCRIBE", b"SSUBSCRIBE", b"MONITOR")
 
 
 class ServerTime(Protocol):
-    """Sets the server's clock to Python's time."""
+    """The clock of the server."""
 
     def sync(self) -> None:
-        """Let it run from there."""
+        """Set it to Python's time."""
 
-    def freeze(self) -> None:
-        """Stop it there."""
+    def sending(
+        self, connection: socket.socket, packet: bytes, commands: list[RedisCommand], /
+    ) -> AbstractContextManager[None]:
+        """Set it for a packet that is sent within the context."""
 
 
 @dataclass
@@ -160,7 +162,7 @@ class RedisBackend(Backend):
         """Wait as the server would, and return the command to send then."""
         admin = self._admin()
         while True:
-            self._server_time.freeze()
+            self._server_time.sync()
             admin.execute("SELECT", session.database)
             self.touch(actor, key_accesses(blocking.keys, writes=False))
             if blocking.is_ready(admin):
@@ -174,15 +176,13 @@ class RedisBackend(Backend):
         session = self._sessions[connection]
         effects = [session.advance(command) for command in commands]
         names = {command[0].upper() for effect in effects for command in effect}
-        if names.isdisjoint(_WAITS_FOR_REPLICAS):
-            self._server_time.freeze()  # or a key could expire because an actor is slow
-        else:
-            self._server_time.sync()
 
         # A response does not show that the subscribers have a message, too.
         is_countable = not session.is_listening and names.isdisjoint(_PUBLISH)
         count = len(commands) if is_countable else None
-        responses = execute_packet(connection, encode_commands(*commands), count, self._admin())
+        packet = encode_commands(*commands)
+        with self._server_time.sending(connection, packet, commands):
+            responses = execute_packet(connection, packet, count, self._admin())
         for index, effect in enumerate(effects):
             accesses = {access for command in effect for access in self.table.accesses(command)}
             has_failed = bool(responses) and has_changed_nothing(commands[index], responses[index])

@@ -1,15 +1,23 @@
 """Keeps the clock of a Redis server in step with Python's, so that keys expire when the code under test expects it.
 
-Before each packet, the server's clock restarts from Python's frozen time. It has to run, or no blocking command would
-time out. So it also steps back, by the real time since the last packet, and code that reads it with ``TIME`` must not
-see that. Such a packet gets a millisecond of its own, in which the clock stands still. Later packets come after it.
+While Python's clock is frozen, the server's stands still at the same time, rounded to a millisecond. So no real time
+counts, however long the server or a client is kept from running. These rules keep it that way:
+
+- The clock is set before a packet, and only if Python's has moved. The server first executes what it has received,
+  because a client may have left without its response. The packet is sent once the server reports the new time: for a
+  millisecond after each reading of its clock, the server instead adds the progress of a monotonic one.
+- That addition stays within the rounded millisecond, but goes back and forth in it. So a packet that reads the time
+  with ``TIME`` is the last in its millisecond, and Python's clock moves on before the next.
+- The server cannot time out a blocking command. The sender of such a command waits for it, and ends it.
+
+The clock runs only in three cases: Python's clock runs too; no client has been seen, so there may be one that bypasses
+the interceptor and needs its timeouts; or one packet has waits with and without a timeout, since the server does not
+tell which of them is blocked.
 """
 
 import contextlib
-import functools
 import mmap
 import re
-import select
 import socket
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -18,16 +26,17 @@ from fencepost.base.errors import ConfigError
 from fencepost.drivers.resp import RedisCommand
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.connection import AdminConnection
-from fencepost.storage.redis.timeouts import timeout_index
+from fencepost.storage.redis.responses import pause, timing_out
+from fencepost.storage.redis.timeouts import NO_TIMEOUT, timeouts_in
 from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.server_clock import ServerClock
 
 JUMP_S = 2  # more than the real time between two commands
-STEP_S = 0.5  # a shorter step of Python's clock is not worth waiting for
-CATCH_UP_TIMEOUT_S = 10
 EXTRAPOLATION_S = 0.0011
 """For up to a millisecond after it has read the time, the server adds that of a monotonic clock."""
-RESPONSE_TIMEOUT_S = 0.1  # a paused server does not respond; the clock then runs again without the response
+MAX_STALE_READINGS = 5000  # a count, because a stall could use up any timeout
+MAX_PACKETS_PER_MS = 1000
+"""A key lives through the millisecond in which its ``PTTL`` is 0. A loop that sleeps for that long must end, too."""
 
 _TIME_IN_SCRIPT = re.compile(rb"""call\s*\(\s*['"]time['"]""", re.IGNORECASE)  # as in redis.call('TIME')
 _MEASURES_TIME = re.compile(rb"""(^|call\s*\(\s*['"])(time|xautoclaim|xclaim|xpending)\b""", re.IGNORECASE)
@@ -41,20 +50,30 @@ _SCRIPTS_BY_NAME = (b"EVALSHA", b"EVALSHA_RO", b"FCALL", b"FCALL_RO")
 class ClockSync:
     """Makes the server at ``url`` follow Python's clock. ``server_clock`` is None if its clock cannot be set."""
 
-    def __init__(self, url: ServerURL, python_clock: VirtualClock, server_clock: ServerClock | None) -> None:
+    def __init__(
+        self,
+        url: ServerURL,
+        python_clock: VirtualClock,
+        server_clock: ServerClock | None,
+        has_seen_client: Callable[[], bool] = lambda: True,
+    ) -> None:
         self._url = url
         self._python_clock = python_clock
         self._server_clock = server_clock
+        self._has_seen_client = has_seen_client
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
-        self._caught_up_at = 0.0  # Python's time when this process last waited for the server
+        # The last setting for which this process has waited. Whoever has written a newer one may still be waiting.
+        self._adopted_setting = ""
         self._steps_back = python_clock.steps_back
-        # All forks share these two. The first is the millisecond after the last reading, on Python's clock.
+        # All forks share these three. The first is the earliest millisecond of the next packet, on Python's clock.
         self._earliest_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
+        self._packets_in_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
         self._has_script_with_time = mmap.mmap(-1, 1)
 
     def rewind(self, *, forgets_scripts: bool) -> None:
         """Like ``sync``, but a new trial begins, so the time may be earlier than one that the code has read."""
         self._earliest_ms[0] = 0
+        self._packets_in_ms[0] = 0
         self._steps_back = self._python_clock.steps_back
         if forgets_scripts:
             self._has_script_with_time[0] = False
@@ -76,40 +95,43 @@ class ClockSync:
             self._earliest_ms[0] = 0
         while _now_ms() < self._earliest_ms[0]:  # a tie in the rounding can take a second step
             self._python_clock.advance((self._earliest_ms[0] - _now_ms()) / 1000)
-        if self._reads_time(commands):
+        self._packets_in_ms[0] += 1
+        if self._reads_time(commands) or self._packets_in_ms[0] >= MAX_PACKETS_PER_MS:
             self._earliest_ms[0] = _now_ms() + 1
 
     @contextlib.contextmanager
-    def sending(self, connection: socket.socket, commands: Sequence[RedisCommand]) -> Iterator[None]:
-        """Set the server's clock for commands that are sent within the context. Call ``prepare`` first."""
+    def sending(self, connection: socket.socket, packet: bytes, commands: Sequence[RedisCommand]) -> Iterator[None]:
+        """Set the server's clock for a packet that is sent within the context. Call ``prepare`` first."""
         self.sync()
-        if self._server_clock is None or not self._python_clock.is_frozen or not self._reads_time(commands):
+        server_clock = self._server_clock
+        # The server's clock stays frozen after a check, which a thread may outlast.
+        if server_clock is None or not (self._python_clock.is_frozen or server_clock.is_frozen):
             yield
-        elif self._is_running or any(timeout_index(command) is not None for command in commands):
-            _wait_for_new_reading()
+            return
+        if self._is_running and self._reads_time(commands):
+            pause(EXTRAPOLATION_S)  # an extrapolated time may be ahead of the next reading
+
+        is_endless = [bool(NO_TIMEOUT.fullmatch(timeout)) for timeout in timeouts_in(commands)]
+        if all(is_endless):  # also if nothing waits
+            yield
+        elif any(is_endless):
+            self._run(server_clock)
             yield
         else:
-            _freeze(self._server_clock)
-            try:
+            with timing_out(connection, packet, self._url):
                 yield
-                select.select([connection], [], [], RESPONSE_TIMEOUT_S)
-            finally:
-                self._server_clock.run()  # another thread may be waiting for a timeout
 
     def sync(self) -> None:
-        """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
+        """Set the server's clock to Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
         if self._server_clock is None:
             if self._detect_jump():
                 self._require_no_expiring_keys()
-        elif self._python_clock.is_frozen:
-            self._set(self._server_clock.run)
-
-    def freeze(self) -> None:
-        """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
-        if self._server_clock is not None and self._python_clock.is_frozen:
-            self._set(functools.partial(_freeze, self._server_clock))
+        elif not self._python_clock.is_frozen:
+            return
+        elif self._is_running or not self._has_seen_client():
+            self._run(self._server_clock)
         else:
-            self.sync()
+            self._freeze(self._server_clock)
 
     @property
     def _is_running(self) -> bool:
@@ -123,13 +145,14 @@ class ClockSync:
             return True
         return b"TIME" in names or any(map(_has_script_with_time, commands))
 
-    def _set(self, set_clock: Callable[[], None]) -> None:
-        set_clock()
-        now = self._python_clock.now()
-        # Every process must wait, even if another one already set the clock. A short step can end a short lease.
-        if self._detect_jump() or abs(now - self._caught_up_at) > STEP_S:
-            self._wait_until_caught_up(set_clock, STEP_S + self._python_clock.storage_lag_s)
-            self._caught_up_at = now
+    def _run(self, server_clock: ServerClock) -> None:
+        """Let the server's clock run from Python's time."""
+        previous = server_clock.setting()
+        server_clock.run()
+        setting = server_clock.setting()
+        if setting != previous or setting != self._adopted_setting:
+            pause(EXTRAPOLATION_S)
+            self._adopted_setting = setting
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
@@ -155,35 +178,36 @@ class ClockSync:
         if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
             raise ConfigError(f"cannot test keys that expire, {_CLOCK_CANNOT_BE_SET}")
 
-    def _wait_until_caught_up(self, set_clock: Callable[[], None], tolerance_s: float) -> None:
-        """Wait until the server has refreshed the time that it caches."""
-        deadline = time.monotonic() + CATCH_UP_TIMEOUT_S
+    def _freeze(self, server_clock: ServerClock) -> None:
+        """Stop the server's clock at Python's millisecond, and wait until the server has read it."""
+        if server_clock.setting() == self._adopted_setting and server_clock.is_frozen_at(_rounded_ns(server_clock)):
+            return
+        self._packets_in_ms[0] = 0
         with AdminConnection(self._url) as connection:
-            while True:
-                seconds, microseconds = connection.execute("TIME")
-                if abs(int(seconds) + int(microseconds) / 1e6 - self._python_clock.now()) <= tolerance_s:
+            # Connecting includes a PING. A second one ends the round of the event loop that has read earlier packets.
+            connection.execute("PING")
+            for _ in range(MAX_STALE_READINGS):
+                server_clock.freeze_at(_rounded_ns(server_clock))  # each time, since another process may change it
+                setting = server_clock.setting()
+                seconds, microseconds = map(int, connection.execute("TIME"))
+                milliseconds, extrapolated_us = divmod(seconds * 10**6 + microseconds, 1000)
+                if milliseconds * 10**6 == _rounded_ns(server_clock):
+                    self._adopted_setting = setting
                     return
-                if time.monotonic() > deadline:
-                    raise ConfigError(
-                        f"the temporary Redis server did not adopt the simulated time within {CATCH_UP_TIMEOUT_S} s;"
-                        " libfaketime is loaded but has no effect on this machine"
-                    )
-                set_clock()  # another process may have changed it since
+                pause((1000 - extrapolated_us) / 1e6)
+        raise ConfigError(
+            "the temporary Redis server did not adopt the simulated time;"
+            " libfaketime is loaded but has no effect on this machine"
+        )
 
 
-def _freeze(server_clock: ServerClock) -> None:
-    """Make the server see the same millisecond in each command from now on."""
-    if server_clock.freeze_at_millisecond():
-        _wait_for_new_reading()
-
-
-def _wait_for_new_reading() -> None:
-    """Wait until the server no longer extrapolates a time that it has read before its clock was set."""
-    select.select([], [], [], EXTRAPOLATION_S)  # `time.sleep` would advance Python's clock
+def _rounded_ns(server_clock: ServerClock) -> int:
+    """Return the time that the server should have, rounded to a millisecond."""
+    return round(server_clock.target_ns(), -6)
 
 
 def _now_ms() -> int:
-    """Return Python's time, rounded as ``_freeze`` rounds it."""
+    """Return Python's time, rounded in the same way."""
     return round(time.time_ns(), -6) // 10**6
 
 

@@ -36,6 +36,10 @@ LIMITS = {
 """Where the checks are known to differ from a real server, by the command that shows it."""
 
 
+SendingContext = Callable[[socket.socket, bytes, list[RedisCommand]], AbstractContextManager[None]]
+"""Takes a connection, a packet and its commands. Returns the context in which the interceptor sends the packet."""
+
+
 @dataclass(frozen=True)
 class WatchedServer:
     """The server that holds the storage, and what the storage does before the code under test uses it."""
@@ -45,8 +49,7 @@ class WatchedServer:
     """Receives each packet before it is sent. Returns the data to send in its place, or raises ``ConfigError``."""
     prepare_clock: Callable[[list[RedisCommand]], None] = lambda _: None
     """Runs after each failpoint, whoever then sends the commands."""
-    set_clock: Callable[[socket.socket, list[RedisCommand]], AbstractContextManager[None]] = lambda *_: nullcontext()
-    """Returns the context in which the interceptor sends the commands."""
+    sending: SendingContext = lambda *_: nullcontext()
     after_send: Callable[[socket.socket, list[RedisCommand]], None] = lambda *_: None
 
 
@@ -66,7 +69,9 @@ class RedisInterceptor(Interceptor):
         self._discards_result = False  # applies only to the packet that is about to be sent
         self._last_packet_has_commands = False  # as opposed to a mere handshake
         self._send_methods: tuple[object, ...] = ()
-        self._has_seen_traffic = mmap.mmap(-1, 1)  # one byte of memory that all forks share
+        # Each is one byte of memory that all forks share.
+        self._has_seen_traffic = mmap.mmap(-1, 1)
+        self._has_seen_client = mmap.mmap(-1, 1)
 
     @contextmanager
     def installed(self) -> Iterator[None]:
@@ -88,6 +93,10 @@ class RedisInterceptor(Interceptor):
     @has_seen_traffic.setter
     def has_seen_traffic(self, value: bool) -> None:
         self._has_seen_traffic[0] = value
+
+    def has_seen_client(self) -> bool:
+        """Return whether this process or one of its forks has ever sent anything to a watched server."""
+        return bool(self._has_seen_client[0])
 
     def discard_next_result(self) -> None:
         """At a failpoint, let the packet reach the server, but break the connection before its result is read."""
@@ -122,6 +131,7 @@ class RedisInterceptor(Interceptor):
             return False
         self.last_connection = packet.connection
         self.has_seen_traffic = True
+        self._has_seen_client[0] = True
         self._discards_result = False
 
         data = server.confine(packet.connection, packet.data)
@@ -134,8 +144,9 @@ class RedisInterceptor(Interceptor):
             announce_commands()
             if any(timeout_index(command) is not None for command in commands):
                 report_blocked()
-            with server.set_clock(packet.connection, commands):
-                send_unintercepted(packet.connection, with_short_timeouts(data))
+            data = with_short_timeouts(data)
+            with server.sending(packet.connection, data, commands):
+                send_unintercepted(packet.connection, data)
             server.after_send(packet.connection, commands)
         else:
             send_unintercepted(packet.connection, data)

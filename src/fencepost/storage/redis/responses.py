@@ -1,18 +1,24 @@
 """Waits until the server has executed a packet, and leaves the responses in the socket for the client to read."""
 
 import _socket
+import contextlib
+import re
 import select
 import socket
+from collections.abc import Iterator
 
 from fencepost.base.host.sockets import unacknowledged_bytes
+from fencepost.drivers.resp import split_commands
+from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.connection import CRLF, AdminConnection
 from fencepost.storage.redis.interceptor import send_unintercepted
+from fencepost.storage.redis.timeouts import SHORT_TIMEOUT_MS
 
 NULL = (b"$-1\r\n", b"*-1\r\n", b"_\r\n")
 MAX_PEEK_BYTES = 2**16
 SERVER_READ_BYTES = 2**14  # in each round of its event loop, the server reads at least this much from each client
 FIRST_LOOK_MS = 50  # a client may get no response, or another thread may read it
-BLOCKED_MS = 1000  # far more than a short timeout, since the machine may be busy
+DELIVERY_MS = 1000  # far more than a response needs once it is written, since the machine may be busy
 
 _STRINGS = (b"$", b"=", b"!")
 _ITEMS_PER_ELEMENT = {b"*": 1, b"~": 1, b">": 1, b"%": 2}
@@ -37,10 +43,55 @@ def execute_packet(connection: socket.socket, packet: bytes, count: int | None, 
     return responses if len(responses) == count else []
 
 
+@contextlib.contextmanager
+def timing_out(connection: socket.socket, packet: bytes, url: ServerURL) -> Iterator[None]:
+    """Wait for the packet that is sent within the context, and end each of its waits after a short timeout.
+
+    The server cannot do that while its clock stands still.
+    """
+    host, port, *_ = connection.getsockname()
+    address = f"{host}:{port}"
+    commands, _ = split_commands(packet)
+    unread = len(_peek(connection))
+
+    def is_answered() -> bool:
+        return len(split_responses(_peek(connection)[unread:])) == len(commands)
+
+    yield
+    has_waited = not _poll(connection, SHORT_TIMEOUT_MS)
+    if is_answered():
+        return
+    # If the server is gone, the client must learn that from its own connection.
+    with contextlib.suppress(ConnectionError), AdminConnection(url) as admin:
+        while not is_answered():
+            client_id = _blocked_client_at(address, admin)
+            if client_id is None:  # only now, because TCP takes 40 ms to acknowledge a packet without a response
+                _wait_until_executed(connection, len(packet), admin)
+                client_id = _blocked_client_at(address, admin)
+            if client_id is None:
+                return
+            if not has_waited:
+                pause(SHORT_TIMEOUT_MS / 1000)
+            admin.execute("CLIENT", "UNBLOCK", client_id, "TIMEOUT")
+            has_waited = False  # the packet may have another blocking command
+
+
 def has_timed_out(connection: socket.socket) -> bool:
-    """Wait for the response to a blocking command with a short timeout, and return whether it is empty."""
-    _poll(connection, BLOCKED_MS)
+    """Return whether the response to a blocking command is empty. Call this after ``timing_out``."""
+    _poll(connection, DELIVERY_MS)
     return _peek(connection) in NULL
+
+
+def pause(seconds: float) -> None:
+    """Let real time pass. ``time.sleep`` would advance Python's clock instead."""
+    select.select([], [], [], seconds)
+
+
+def _blocked_client_at(address: str, admin: AdminConnection) -> str | None:
+    """Return the id of the client if it is blocked (flag b), or has yet to continue after a wait (flag u)."""
+    clients = admin.execute("CLIENT", "LIST").decode(errors="replace")
+    found = re.search(rf"^id=(\d+) addr={re.escape(address)} .*? flags=\w*[bu]", clients, re.MULTILINE)
+    return found[1] if found else None
 
 
 def _wait_until_executed(connection: socket.socket, size: int, admin: AdminConnection) -> None:
@@ -60,6 +111,8 @@ def _is_unacknowledged(connection: socket.socket) -> bool:
 
 
 def _poll(connection: socket.socket, timeout_ms: int) -> int:
+    if connection.fileno() < 0:  # another thread has closed it
+        return select.POLLHUP
     poll = select.poll()
     poll.register(connection, select.POLLIN)
     return sum(events for _, events in poll.poll(timeout_ms))

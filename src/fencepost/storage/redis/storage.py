@@ -43,7 +43,7 @@ from fencepost.storage.time.faketime import Faketime, provide_libfaketime
 REPRODUCER_PORT = 29736  # no service uses it by default: on 6379, every database may hold real data
 OUT_OF_MEMORY_ERROR = "OOM command not allowed when used memory > 'maxmemory'"
 BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first write
-MAX_PAUSE_MS = 1000  # the server resumes by itself if the barrier is left with an exception
+MAX_PAUSE_MS = 1000  # the command requires a limit
 
 
 class Redis(ServerStorage[RedisSnapshot]):
@@ -229,12 +229,14 @@ class Redis(ServerStorage[RedisSnapshot]):
             return
         admin = self._server.admin
         admin.execute("CLIENT", "PAUSE", MAX_PAUSE_MS, "WRITE")
-        yield
-        deadline = time.monotonic() + BARRIER_TIMEOUT_S
-        while time.monotonic() < deadline:
-            if b"blocked_clients:%d" % count in admin.execute("INFO", "clients"):
-                break
-        admin.execute("CLIENT", "UNPAUSE")
+        try:
+            yield
+            deadline = time.monotonic() + BARRIER_TIMEOUT_S
+            while time.monotonic() < deadline:
+                if b"blocked_clients:%d" % count in admin.execute("INFO", "clients"):
+                    break
+        finally:
+            admin.execute("CLIENT", "UNPAUSE")  # the pause does not end by itself while the server's clock is frozen
         self._traffic.invalidate()  # all clients may have been killed before they sent anything
 
     def wait_until_idle(self, directory: Path) -> None:
@@ -245,10 +247,7 @@ class Redis(ServerStorage[RedisSnapshot]):
         # loop. So send a second one.
         admin.execute("PING")
         admin.execute("PING")
-
-    def settle(self, directory: Path) -> None:
-        """Stop the server's clock until the next command, or a key could expire in real time."""
-        self._clock_sync.freeze()
+        self._clock_sync.sync()  # clients whose clocks run have left the server's running
 
     def wait_until_available(self) -> None:
         """Do nothing: ``crash`` already waits for the restart."""
@@ -315,7 +314,9 @@ class Redis(ServerStorage[RedisSnapshot]):
             server = BorrowedDatabase(self._external_server)
             self._resources.callback(server.admin.close)
         self._acquired = server
-        self._clock_sync = ClockSync(server.url, self._instruments.clock, server.clock)
+        self._clock_sync = ClockSync(
+            server.url, self._instruments.clock, server.clock, self._interceptor.has_seen_client
+        )
         self._interceptor.server = WatchedServer(
             server.url.endpoint, server.confine, self._clock_sync.prepare, self._clock_sync.sending, self._pass_timeout
         )

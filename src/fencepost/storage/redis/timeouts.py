@@ -1,6 +1,7 @@
 """Shortens the timeouts of blocking Redis commands. No other client can act while a call waits for one to expire."""
 
 import re
+from collections.abc import Sequence
 
 from fencepost.drivers.resp import RedisCommand, encode_commands, split_commands
 
@@ -13,6 +14,7 @@ STREAM_READS = {
     b"XREAD": 1,
     b"XREADGROUP": 4,  # after GROUP <group> <consumer>, either of which may be called "block"
 }
+_WAITS_FOR_REPLICAS = (b"WAIT", b"WAITAOF")  # their last word is the timeout
 NO_TIMEOUT = re.compile(rb"0*\.?0*")
 
 
@@ -27,6 +29,16 @@ def with_short_timeouts(packet: bytes) -> bytes:
         timeout = SHORT_TIMEOUT_MS if is_in_milliseconds else SHORT_TIMEOUT_MS / 1000
         command[index] = str(timeout).encode()
     return encode_commands(*commands)
+
+
+def timeouts_in(commands: Sequence[RedisCommand]) -> list[bytes]:
+    """Return the timeout of each command that may wait in the server, for a key or for replicas."""
+    timeouts = []
+    for command in commands:
+        index = -1 if command[0].upper() in _WAITS_FOR_REPLICAS else timeout_index(command)
+        if index is not None:
+            timeouts.append(command[index])
+    return timeouts
 
 
 def timeout_s_of(command: RedisCommand) -> float:

@@ -13,6 +13,7 @@ from fencepost.storage.time.clock import VirtualClock
 LINE_WIDTH = 30  # enough for any setting; a fixed width lets the file be changed in place
 COMMENT = b"#"
 REAL_TIME = "+0"
+_SIGNS = ("+", "-")
 
 
 class ServerClock:
@@ -25,21 +26,20 @@ class ServerClock:
         with file.open("r+b") as opened:
             self._content = mmap.mmap(opened.fileno(), 0)
 
+    @property
+    def is_frozen(self) -> bool:
+        return not self.setting().startswith(_SIGNS)
+
+    def is_frozen_at(self, time_ns: int) -> bool:
+        return self.setting() == _timestamp(time_ns)
+
     def freeze(self) -> None:
         """Stop the clock at Python's time."""
-        self.freeze_at(self._target_ns())
-
-    def freeze_at_millisecond(self) -> bool:
-        """Stop the clock at Python's time, rounded to a millisecond. Return whether that has changed it."""
-        before = self._setting()
-        self.freeze_at(round(self._target_ns(), -6))
-        return self._setting() != before
+        self.freeze_at(self.target_ns())
 
     def freeze_at(self, time_ns: int) -> None:
         """Stop the clock at this time, rounded to a microsecond."""
-        seconds, microseconds = divmod((time_ns + 500) // 1000, 10**6)
-        # libfaketime reads a float and truncates it. The trailing half microsecond keeps it from losing a whole one.
-        self._write(f"{seconds}.{microseconds:06}5")
+        self._write(_timestamp(time_ns))
 
     def run(self) -> None:
         """Let the clock run from Python's time. If Python's clock runs too, a repeated call changes nothing."""
@@ -51,7 +51,7 @@ class ServerClock:
 
     def run_since(self, real_ns: int) -> None:
         """Let the clock run as if it had been started from Python's time at the real time ``real_ns``."""
-        self.shift((self._target_ns() - real_ns) / 1e9)
+        self.shift((self.target_ns() - real_ns) / 1e9)
 
     def shift(self, seconds: float) -> None:
         """Let the clock run this far ahead of the real time."""
@@ -59,17 +59,18 @@ class ServerClock:
 
     def lead_ns(self) -> int:
         """Return how far the server's clock is ahead of Python's; 0 if it is frozen."""
-        setting = self._setting()
-        if not setting.startswith((b"+", b"-")):
+        setting = self.setting()
+        if not setting.startswith(_SIGNS):
             return 0
         server_ns = self._python_clock.real_ns() + round(float(setting) * 1e9)
-        return max(0, server_ns - self._target_ns())
+        return max(0, server_ns - self.target_ns())
 
-    def _setting(self) -> bytes:
+    def setting(self) -> str:
+        """Return the line of the file that is in effect."""
         first_line, second_line = self._content[:].split(b"\n", 1)
-        return (second_line if first_line.startswith(COMMENT) else first_line).strip()
+        return (second_line if first_line.startswith(COMMENT) else first_line).strip().decode()
 
-    def _target_ns(self) -> int:
+    def target_ns(self) -> int:
         """Return the time that the server should have."""
         return time.time_ns() - round(self._python_clock.storage_lag_s * 1e9)
 
@@ -86,3 +87,9 @@ class ServerClock:
         else:
             self._content[LINE_WIDTH + 1 : -1] = line
             self._content[:1] = COMMENT
+
+
+def _timestamp(time_ns: int) -> str:
+    seconds, microseconds = divmod((time_ns + 500) // 1000, 10**6)
+    # libfaketime reads a float and truncates it. The trailing half microsecond keeps it from losing a whole one.
+    return f"{seconds}.{microseconds:06}5"

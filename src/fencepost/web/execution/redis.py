@@ -15,7 +15,7 @@ import socket
 import threading
 from collections.abc import Iterable
 from concurrent.futures import Future
-from contextlib import closing
+from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field, replace
 
 from fencepost.base.errors import ConfigError
@@ -252,8 +252,8 @@ class _NoClock:
     def sync(self) -> None:
         pass
 
-    def freeze(self) -> None:
-        pass
+    def sending(self, *_: object) -> AbstractContextManager[None]:
+        return nullcontext()
 
 
 class _ReplayBackend(RedisBackend):
