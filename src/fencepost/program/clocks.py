@@ -11,8 +11,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fencepost.base.call_sites import is_under_test
 from fencepost.base.patching.attributes import patch_permanently
 from fencepost.drivers.sqlite import patch_sqlite
+from fencepost.program.clock_loops import ClockReadings, clock_reader, creep_s
 
 # SQLite evaluates each of these keywords by calling a function of the same name. That function takes no time argument,
 # so its replacement calls the equivalent function that does.
@@ -34,6 +36,7 @@ def set_clock(when: str, zone: str = "", *, stamp_files: bool = False) -> None:
     if zone:
         set_local_zone(zone)
     clock.traveller.move_to(datetime.fromisoformat(when).timestamp())
+    clock.forget_readings()
 
 
 def set_local_zone(zone: str) -> None:
@@ -42,7 +45,7 @@ def set_local_zone(zone: str) -> None:
 
 
 class StoppedClock:
-    """Stays in control until the process exits. A sleep moves it forward."""
+    """Stays in control until the process exits. A sleep moves it forward, and so does a loop that waits for it."""
 
     def __init__(self) -> None:
         import time_machine  # noqa: PLC0415 - it is slow to import, and most programs do not need it
@@ -57,7 +60,28 @@ class StoppedClock:
         self.patches = contextlib.ExitStack()
         self.traveller = self.patches.enter_context(time_machine.travel(self.started, tick=False))
         self.patches.enter_context(patch_sqlite(Connection))
-        patch_permanently(time, "sleep", self.traveller.shift)
+        self.readings = ClockReadings()
+        self.crept_s = 0.0
+        self.stopped_ns: Callable[[], int] = self.traveller.time_ns
+        patch_permanently(self.traveller, "time_ns", self.time_ns)
+        patch_permanently(time, "sleep", self.sleep)
+
+    def time_ns(self) -> int:
+        reader = clock_reader()
+        if is_under_test(reader) and self.readings.is_waiting(reader):
+            step_s = creep_s(self.crept_s)
+            self.crept_s += step_s
+            self.traveller.shift(step_s)
+        return self.stopped_ns()
+
+    def sleep(self, seconds: float) -> None:
+        self.traveller.shift(seconds)
+        if seconds > 0:
+            self.forget_readings()
+
+    def forget_readings(self) -> None:
+        self.readings = ClockReadings()
+        self.crept_s = 0.0
 
     def stamp_changed_files(self) -> None:
         for path in Path().rglob("*"):

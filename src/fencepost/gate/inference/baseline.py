@@ -40,6 +40,7 @@ from fencepost.storage.parts import Part
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import sweep
 
+GIVE_UP_ADVICE = "make it give up instead, as with blocking=False or a short timeout"  # 0 may mean "forever"
 OBSERVE = "observe"
 SECONDS_PER_DAY = 86_400
 CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
@@ -177,7 +178,7 @@ class Baseline:
         symptom = "does not return" if hangs else "exits the process"
         reason = f"{symptom} without any fault, in the sequence {', '.join(map(str, calls))}"
         if hangs and any(call.function == name for call in calls[:-1]):
-            reason += "; if it waits for a lock, make it give up instead, as with blocking=False or timeout=0"
+            reason += f"; if it waits for a lock, {GIVE_UP_ADVICE}"
         return operation_error(function, reason)
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.baseline import GIVE_UP_ADVICE, Baseline
 from fencepost.gate.inference.baseline_process import Waiting
 from fencepost.gate.inference.excuses import declared_results, is_among
 from fencepost.gate.target.arguments import ResultOf, domains_by_operation
@@ -129,5 +129,5 @@ def example_calls(target: Target) -> Mapping[str, list[Call]]:
 
 def waiting_error(target: Target, call: Call) -> ConfigError:
     """Return the error for an operation that waits for the lock, which cannot be checked."""
-    reason = "waits while another handle holds the lock; make it give up instead, as with blocking=False or timeout=0"
+    reason = f"waits while another handle holds the lock; {GIVE_UP_ADVICE}"
     return operation_error(target.function(call.function), reason)

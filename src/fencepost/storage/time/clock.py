@@ -1,4 +1,4 @@
-"""The time of day as the code under test reads it: frozen, and moved only by waits and sleeps.
+"""The time of day as the code under test reads it: frozen, and moved only by waits, sleeps and loops that watch it.
 
 This module sets Python's time of day. SQLite's clock (``sqlite.clock``), the timestamps of files (``files.times``) and
 the clocks of servers (``server_clock``) follow it. Monotonic clocks keep running, and also count the sleeps that were
@@ -18,10 +18,11 @@ from datetime import UTC, datetime
 from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from fencepost.base.call_sites import call_stack
+from fencepost.base.call_sites import call_stack, is_under_test
 from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.patching.builtins import like_builtin
 from fencepost.base.private import Library
+from fencepost.program.clock_loops import clock_reader
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import report_blocked
@@ -57,26 +58,32 @@ def import_time_machine() -> ModuleType:
 class _ThreadState(threading.local):
     """Sleeps are skipped per thread: the background threads of a library keep sleeping in real time."""
 
-    sleeper: Sleeper | None = None  # None unless this thread skips its sleeps
+    sleeper: Sleeper | None = None  # None unless this thread runs a call on the frozen clock
+    skips_sleeps = False
     call_depth = 0
 
 
 class _InCall:
     """Lists this thread as running a call. Not a generator, whose ``next`` would count as a moment of the call."""
 
-    def __init__(self, calls: RunningCalls, thread: _ThreadState, sleeper: Sleeper | None) -> None:
+    def __init__(
+        self, calls: RunningCalls, thread: _ThreadState, sleeper: Sleeper | None, *, skips_sleeps: bool
+    ) -> None:
         self._calls = calls
         self._thread = thread
         self._sleeping = patched(thread, "sleeper", sleeper)
+        self._skipping = patched(thread, "skips_sleeps", skips_sleeps)
 
     def __enter__(self) -> None:
         self._sleeping.__enter__()
+        self._skipping.__enter__()
         self._thread.call_depth += 1
         self._calls.set_awake(is_awake=True)
 
     def __exit__(self, *_: object) -> None:
         self._thread.call_depth -= 1
         self._calls.set_awake(is_awake=self._thread.call_depth > 0)
+        self._skipping.__exit__()
         self._sleeping.__exit__()
 
 
@@ -96,9 +103,10 @@ class VirtualClock(Interceptor):
         self._traveller: Any = None  # time_machine's handle on the frozen time; its class depends on the version
         self._running_since_ns: int | None = None  # the argument of ``run_since``
         self._before_advance: Callable[[], None] | None = None
+        self._on_reading: Callable[[FrameType], None] | None = None
         self._real_sleep = time.sleep
         self._thread = _ThreadState()
-        self._monotonic = MonotonicClocks()
+        self._monotonic = MonotonicClocks(on_reading=self._creep_if_awaited)
         self._calls = RunningCalls()
         self._has_outside_holder = False
 
@@ -109,10 +117,10 @@ class VirtualClock(Interceptor):
         @functools.wraps(self._real_sleep)
         def sleep(seconds: float) -> None:
             sleeper = self._thread.sleeper
-            if sleeper is None or seconds < 0:  # the latter must raise its usual error
+            if sleeper is None or not self.skips_sleeps or seconds < 0:  # the last must raise its usual error
                 self._real_sleep(seconds)
             else:
-                self._sleep(self._plan_sleep(sleeper, seconds))
+                self._sleep(sleeper.plan(seconds, call_stack(), self._begin_wait()))
 
         with patched(time, "sleep", like_builtin(sleep)), self._monotonic.installed():
             yield
@@ -128,10 +136,33 @@ class VirtualClock(Interceptor):
             self._time_machine.travel(START, tick=False) as traveller,
             patched(self, "_traveller", traveller),
             patched(self, "_running_since_ns", None),
+            patched(self, "_on_reading", None),
             patched(self, "_calls", RunningCalls()),
         ):
             Library("time-machine", "time_machine").require(traveller, "time_ns")  # see ``run_since``
+            self._watch_readings(traveller)
             yield
+
+    def _watch_readings(self, traveller: Any) -> None:
+        frozen_ns = traveller.time_ns
+
+        def time_ns() -> int:
+            if self._on_reading or self._thread.sleeper:
+                reader = clock_reader()
+                if self._on_reading:
+                    self._on_reading(reader)
+                self._creep_if_awaited(reader)
+            return int(frozen_ns())
+
+        patch_permanently(traveller, "time_ns", time_ns)
+
+    def _creep_if_awaited(self, reader: FrameType) -> None:
+        """Let a little time pass if this reading of a clock belongs to a loop that waits for it."""
+        sleeper = self._thread.sleeper
+        if sleeper is None or self._running_since_ns is not None or not is_under_test(reader):
+            return
+        if sleeper.readings.is_waiting(reader):
+            self._sleep(sleeper.plan_creep(call_stack(reader), self._begin_wait()))
 
     @property
     def is_frozen(self) -> bool:
@@ -171,16 +202,7 @@ class VirtualClock(Interceptor):
 
     def on_reading(self, callback: Callable[[FrameType], None]) -> AbstractContextManager[None]:
         """Call ``callback`` within the context before each reading of the frozen clock, with the reader's frame."""
-        frozen_ns = self._traveller.time_ns
-
-        def time_ns() -> int:
-            frame = sys._getframe(1)  # noqa: SLF001 - documented
-            while frame.f_back and frame.f_globals is vars(self._time_machine):
-                frame = frame.f_back
-            callback(frame)
-            return int(frozen_ns())
-
-        return patched(self._traveller, "time_ns", time_ns)  # see ``run_since``
+        return patched(self, "_on_reading", callback)
 
     def run_since(self, real_ns: int) -> None:
         """Let the frozen clock run at real speed, as if it had been started at the real time ``real_ns``.
@@ -212,16 +234,20 @@ class VirtualClock(Interceptor):
         Unless the call waits for somebody else, a sleep takes at most ``longest_s`` of real time.
         """
         sleeper = Sleeper(longest_s=longest_s, is_operation=is_operation, on_endless_wait=on_endless_wait)
-        return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None)
+        return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None, skips_sleeps=self.is_frozen)
 
     @property
     def skips_sleeps(self) -> bool:
         """Whether this thread is within ``skipping_sleeps``."""
-        return self._thread.sleeper is not None
+        return self._thread.skips_sleeps
 
     def keeping_sleeps(self) -> AbstractContextManager[None]:
-        """Run a call within the context whose sleeps are real. Other calls do not skip their wait for it."""
-        return _InCall(self._calls, self._thread, sleeper=None)
+        """Run a call within the context whose sleeps are real. Other calls do not skip their wait for it.
+
+        Those sleeps leave the frozen clock alone, but it still creeps for a loop that waits for it.
+        """
+        sleeper = Sleeper(longest_s=0) if self.is_frozen else None
+        return _InCall(self._calls, self._thread, sleeper, skips_sleeps=False)
 
     def holding_a_lock(self) -> AbstractContextManager[None]:
         """Tell the calls within the context that Fencepost itself holds a lock, and will release it if they wait."""
@@ -237,8 +263,8 @@ class VirtualClock(Interceptor):
         def call_later(delay: float, callback: Callable[..., object], *args: object, **kwargs: Any) -> object:
             sleeper = self._thread.sleeper
             is_sleep = getattr(callback, "__name__", "") == _ASYNC_SLEEP_CALLBACK
-            if is_sleep and sleeper is not None and sys.modules["asyncio"].current_task(loop) is task:
-                sleep = self._plan_sleep(sleeper, delay)
+            if is_sleep and sleeper and self.skips_sleeps and sys.modules["asyncio"].current_task(loop) is task:
+                sleep = sleeper.plan(delay, call_stack(), self._begin_wait())
                 delay = sleep.real_s if has_other_tasks() else 0  # blocking the loop would keep them from running
                 advance_loop_time(loop, self._sleep(replace(sleep, real_s=sleep.real_s - delay)))
             return real_call_later(loop, delay, callback, *args, **kwargs)
@@ -246,15 +272,15 @@ class VirtualClock(Interceptor):
         with contextlib.suppress(AttributeError):  # the methods of uvloop's loop are read-only
             patch_permanently(loop, "call_later", call_later)
 
-    def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> SleepPlan:
+    def _begin_wait(self) -> Company:
+        """Report that this thread is about to sleep, and return who could end its wait."""
         report_blocked()  # a call that sleeps is usually about to retry a lock
         actor = current_actor()
         if actor:
             actor.note_sleep()
         rivals = Peers.IDLE if self._has_outside_holder else self._calls.others()
         takes_turns = self._has_outside_holder or actor is not None
-        company = Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
-        return sleeper.plan(seconds, call_stack(), company)
+        return Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
 
     def _sleep(self, sleep: SleepPlan) -> float:
         """Carry out a sleep, and return how far that has moved the monotonic clocks."""

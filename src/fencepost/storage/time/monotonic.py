@@ -26,7 +26,9 @@ _CLOCKS_IN_SECONDS = ("monotonic", "perf_counter")
 class MonotonicClocks:
     """``time.monotonic`` and ``time.perf_counter``. Forks share them, because a lock may store their value."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_reading: Callable[[FrameType], None]) -> None:
+        """``on_reading`` is called before each reading, with the reader's frame."""
+        self._on_reading = on_reading
         self._skipped_ns = _shared_integer(0)
 
     @contextlib.contextmanager
@@ -51,8 +53,11 @@ class MonotonicClocks:
 
         @functools.wraps(real_clock)
         def clock() -> float:
+            reader = sys._getframe().f_back  # noqa: SLF001 - documented
+            if reader is not None:
+                self._on_reading(reader)
             skipped_ns = self._skipped_ns[0]
-            if skipped_ns and _is_read_by_code_under_test(sys._getframe().f_back):  # noqa: SLF001 - documented
+            if skipped_ns and _is_read_by_code_under_test(reader):
                 return real_clock() + unit(skipped_ns)
             return real_clock()
 

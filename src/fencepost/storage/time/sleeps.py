@@ -3,17 +3,18 @@
 A call that sleeps in a loop is *waiting*, usually for a lock. If nobody is left who could release that lock, time
 passes at once, so that the call reaches its timeout or takes the lock for stale. But while the holder may be alive,
 and merely paused by Fencepost, time must hardly pass: in production, the holder would long have finished.
+
+A loop that waits for the clock without sleeping (``program.clock_loops``) follows the same rules, as if it slept for a
+moment before each reading.
 """
 
-import ast
-import functools
-import linecache
 import time
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fencepost.base.call_sites import CallStack
+from fencepost.program.clock_loops import CREEP_S, MAX_STRETCHED_S, ClockReadings, creep_s, is_in_loop
 from fencepost.storage.time.running_calls import Peers
 
 SHORT_SLEEP_S = 0.01  # the most that a sleep lasts while its call waits for somebody else
@@ -25,7 +26,6 @@ MAX_REAL_SLEEPS = 10  # enough for a server to notice that the holder of a lock 
 MAX_EXACT_SLEEPS = 1000
 """Later sleeps last too long, as any sleep may. Otherwise, polling for minutes would look like a hang."""
 STRETCH = 0.05  # of the time that the call has slept so far
-MAX_STRETCHED_S = 86_400
 ENDLESS_SLEEPS = 5000
 """A call waits forever if it is alone, and has slept this often, and for ``MAX_STRETCHED_S``."""
 
@@ -61,6 +61,7 @@ class Sleeper:
     is_operation: bool = True
     """False for ``open`` and ``close``, which may sleep to let their helpers start or finish."""
     on_endless_wait: Callable[[], object] | None = None
+    readings: ClockReadings = field(default_factory=ClockReadings)
     _sleeps_by_line: Counter[CallStack] = field(default_factory=Counter)
     _short_sleeps: int = 0
     _skipped_s: float = 0
@@ -68,10 +69,26 @@ class Sleeper:
 
     def plan(self, seconds: float, line: CallStack, company: Company) -> SleepPlan:
         """Decide on the next sleep."""
+        if seconds > 0:  # this moves the clock, so it need not creep
+            self.readings = ClockReadings()
+        return self._plan(seconds, line, company)
+
+    def plan_creep(self, line: CallStack, company: Company) -> SleepPlan:
+        """Decide on the sleep that stands in for a round of a loop that waits for the clock."""
+        if self._has_rivals(company):
+            return self._wait_for_rivals(CREEP_S, company)
+        if self._awaits_helpers(company.helpers):  # they work in real time, so the deadline must not come sooner
+            return replace(self._plan(CREEP_S, line, company), real_s=CREEP_S)
+        return replace(self._plan(creep_s(self._skipped_s), line, company), real_s=0)
+
+    def _has_rivals(self, company: Company) -> bool:
+        return company.rivals is not Peers.NONE and self._short_sleeps < MAX_SHORT_SLEEPS
+
+    def _plan(self, seconds: float, line: CallStack, company: Company) -> SleepPlan:
         self._sleeps_by_line[line] += 1
         count = self._sleeps_by_line[line]
-        has_rivals = company.rivals is not Peers.NONE and self._short_sleeps < MAX_SHORT_SLEEPS
-        if has_rivals and (count > 1 or _is_in_loop(line)):
+        has_rivals = self._has_rivals(company)
+        if has_rivals and (count > 1 or is_in_loop(line)):
             return self._wait_for_rivals(seconds, company)
 
         awaits_helpers = self._awaits_helpers(company.helpers)
@@ -84,7 +101,8 @@ class Sleeper:
         return SleepPlan(virtual_s=virtual_s, real_s=real_s, is_waiting=count > 1, moves_monotonic_clocks=is_alone)
 
     def _wait_for_rivals(self, seconds: float, company: Company) -> SleepPlan:
-        if company.takes_turns or company.rivals is Peers.IDLE:  # a busy machine must not use up the patience
+        are_idle = company.takes_turns or company.rivals is Peers.IDLE  # a busy machine must not use up the patience
+        if are_idle and seconds > 0:
             self._short_sleeps += 1
         short_s = min(seconds, SHORT_SLEEP_S)
         real_s = 0 if company.takes_turns else max(short_s, min(seconds, self.longest_s))
@@ -105,18 +123,3 @@ class Sleeper:
         if is_endless and company.rivals is company.helpers is Peers.NONE and self.on_endless_wait:
             self.on_endless_wait()
         return seconds
-
-
-def _is_in_loop(stack: CallStack) -> bool:
-    return any(site.line in loop for site in stack for loop in _loops_in(site.path))
-
-
-@functools.cache
-def _loops_in(path: str) -> list[range]:
-    """Return the lines of each loop in a source file."""
-    try:
-        tree = ast.parse("".join(linecache.getlines(path)))
-    except SyntaxError:  # it is Cython, or has been edited since its import
-        return []
-    loops = [node for node in ast.walk(tree) if isinstance(node, ast.While | ast.For | ast.AsyncFor)]
-    return [range(loop.lineno, (loop.end_lineno or loop.lineno) + 1) for loop in loops]
