@@ -21,6 +21,7 @@ from fencepost.gate.techniques.interleave.trials import (
     Trials,
     actor_logs,
     count_schedule,
+    was_call_intercepted,
 )
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Step
 from fencepost.schedules.footprints import Footprint, Space, conflict
@@ -173,8 +174,8 @@ class Explorer:
             self.divisible.add(explored.scenario)
         if not explored.schedules and steps_before_removal(execution) is not None:
             self.removes_lock.add(explored.scenario)
-        first, *others = actor_logs(execution)
-        if first.failpoints:
+        if was_call_intercepted(execution):
+            _, *others = actor_logs(execution)
             count_schedule(context, trials.race.scenario.call, sum(len(other.operations) for other in others))
             if not explored.schedules:
                 context.coverage.explored.append(explored)

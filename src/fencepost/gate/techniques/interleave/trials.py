@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
+from fencepost.drivers.files.calls import FileVerb
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.process_host import ActorExited
 from fencepost.gate.engine.session import Session
@@ -29,6 +30,17 @@ RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="
 def count_schedule(context: CheckContext, call: Call, rival_calls: int) -> None:
     context.count_fault(call, SCHEDULES)
     context.count_fault(call, RIVAL_CALLS, rival_calls)
+
+
+def was_call_intercepted(execution: Execution) -> bool:
+    """Return whether the first actor has used the storage in a way at which it can be paused.
+
+    An operation on a file that is open already, such as ``flock``, is no failpoint, but it is a step.
+    """
+    if actor_logs(execution)[0].failpoints:
+        return True
+    marks = {mark for action in execution.actions if action.actor == 0 for mark in action.marks}
+    return any(verb.value in marks for verb in FileVerb)
 
 
 class Hosting(Enum):
