@@ -9,6 +9,7 @@ import functools
 import multiprocessing
 import os
 import sys
+import time
 import traceback
 import warnings
 from collections import Counter
@@ -38,6 +39,7 @@ class TurnTaker:
     def __init__(self) -> None:
         self.pipe: Pipe | None = None
         self.goal = f"{CALL} 1"
+        self.resumed_at = time.monotonic()
         self.counts: Counter[str] = Counter()
         self.counts_in_call: Counter[str] = Counter()
 
@@ -53,6 +55,7 @@ class TurnTaker:
             sys.stdout.flush()
             self.pipe.send(self.goal)
             self.goal = self.pipe.recv()
+            self.resumed_at = time.monotonic()
 
 
 TURN_TAKER = TurnTaker()

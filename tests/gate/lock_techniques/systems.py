@@ -44,6 +44,60 @@ _LEAVES_ON_EXIT = ("self.path = path", "self.path = path; import atexit; atexit.
 FLOCK_THAT_AN_EXIT_UNLOCKS = FLOCK_THAT_A_CHILD_UNLOCKS.replace(*_LEAVES_ON_EXIT)
 FLOCK_THAT_AN_EXIT_CLOSES = "FORKS = True\n" + FLOCK.replace(*_LEAVES_ON_EXIT)
 
+FLOCK_WITH_A_DEADLINE = FLOCK.replace("import fcntl, os", "import fcntl, os, time").replace(
+    "def enter(lock): return lock.enter()",
+    """def enter(lock):
+    deadline = time.time() + 0
+    while not lock.enter():
+        if time.time() > deadline:
+            return False
+    return True""",
+)
+FLOCK_WITH_AN_ENDLESS_DEADLINE = FLOCK_WITH_A_DEADLINE.replace("+ 0", "+ float('inf')")
+# Only a second attempt has the bug, so a reproducer must not let the waiter's millisecond run out.
+FLOCK_WHOSE_RETRY_DELETES_ITS_FILE = FLOCK_WITH_A_DEADLINE.replace("+ 0", "+ 0.001").replace(
+    "            return False\n    return True",
+    """            return False
+        if time.time() < deadline and lock.enter():
+            os.unlink(lock.path)
+            return True
+    return True""",
+)
+
+FLOCK_ON_AN_OPEN_FILE = f"""
+import fcntl, os
+
+class Lock:
+    def __init__(self, path):
+        self.descriptor = os.open(path, os.O_CREAT | os.O_RDWR)
+
+    def enter(self):
+        try:
+            fcntl.flock(self.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError:
+            return False
+        return True
+
+    def leave(self):
+        fcntl.flock(self.descriptor, fcntl.LOCK_UN)
+{OPERATIONS}"""
+FLOCK_THAT_IS_TESTED_AND_THEN_SHARED = FLOCK_ON_AN_OPEN_FILE.replace(
+    "        return True", "        self.leave(); fcntl.flock(self.descriptor, fcntl.LOCK_SH)\n        return True"
+)
+
+COUNTER_IN_AN_OPEN_FILE = """
+import fcntl, os
+
+def open(path): return os.open(path, os.O_CREAT | os.O_RDWR)
+def close(descriptor): os.close(descriptor)
+def count(descriptor): return int(os.pread(descriptor, 9, 0) or 0)
+
+def increment(descriptor):
+    fcntl.flock(descriptor, fcntl.LOCK_EX)
+    os.pwrite(descriptor, b"%d" % (count(descriptor) + 1), 0)
+    fcntl.flock(descriptor, fcntl.LOCK_UN)
+"""
+
 LOCK_FILE = f"""
 import os
 

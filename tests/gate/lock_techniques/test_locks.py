@@ -22,6 +22,7 @@ def check(name):
     ("system", "names"),
     [
         ("LOCKF", ["interleave leave", "kill enter", "programs former holder"]),
+        ("FLOCK_WITH_A_DEADLINE", ["interleave leave"]),
         ("LOCK_FILE", ["kill leave"]),
         ("PID_FILE", ["kill enter"]),
         ("SQLITE_TRANSACTION", ["interleave leave"]),
@@ -42,6 +43,8 @@ def test_a_correct_lock_passes(system, names, tmp_path):
     [
         ("CHECK_THEN_CREATE", "interleave enter", "let two clients hold the lock at once"),
         ("FLOCK_THAT_DELETES_ITS_FILE", "interleave leave", "let two clients hold the lock at once"),
+        ("FLOCK_WHOSE_RETRY_DELETES_ITS_FILE", "interleave enter", "let two clients hold the lock at once"),
+        ("FLOCK_THAT_IS_TESTED_AND_THEN_SHARED", "interleave enter", "let two clients hold the lock at once"),
         ("LEASE_WITH_GET_THEN_DELETE", "interleave leave", "leave() checks the key 'lock' and then writes"),
         ("LEASE_THAT_DELETES_ANY_LOCK", "programs former holder", "leave() frees a lock that another client holds"),
         ("LEASE_WITH_SEPARATE_EXPIRY", "kill enter", "enter() leaves a lock that nobody can release if its process is"),
@@ -94,9 +97,20 @@ def test_the_report_shows_what_a_death_does_and_what_was_not_tried(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_lock_that_waits_is_refused_with_a_remedy(tmp_path):
+@pytest.mark.parametrize(
+    ("system", "operation"), [("FLOCK_ON_AN_OPEN_FILE", "enter"), ("COUNTER_IN_AN_OPEN_FILE", "increment")]
+)
+def test_a_call_that_only_uses_an_open_file_counts_as_raced(system, operation, tmp_path):
+    result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(f"interleave {operation}"))
+    assert result.status is Status.PASSED
+    assert operation in result.disturbed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("system", ["BLOCKING_FLOCK", "FLOCK_WITH_AN_ENDLESS_DEADLINE"])
+def test_a_lock_that_waits_is_refused_with_a_remedy(system, tmp_path):
     with pytest.raises(ConfigError, match=r"enter\(\) waits while another handle holds the lock; .*blocking=False"):
-        run_checks(write_check_file(tmp_path, systems.BLOCKING_FLOCK))
+        run_checks(write_check_file(tmp_path, getattr(systems, system)))
 
 
 @pytest.mark.slow

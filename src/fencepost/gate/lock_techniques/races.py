@@ -4,7 +4,9 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from types import FrameType
 
+from fencepost.base.call_sites import is_under_test
 from fencepost.gate.engine.client_processes import Client, as_made_by
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
@@ -19,12 +21,13 @@ from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.techniques.interleave.actors import ActorLog, Caller
 from fencepost.gate.techniques.interleave.findings import new_independence
 from fencepost.gate.techniques.interleave.technique import SCHEDULES_PER_SEQUENCE, Interleave, budget
-from fencepost.gate.techniques.interleave.trials import SCHEDULES, actor_logs, raise_actors_error
+from fencepost.gate.techniques.interleave.trials import SCHEDULES, actor_logs, raise_actors_error, was_call_intercepted
 from fencepost.gate.violations.faults import Scheduled
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import WAIT
 from fencepost.model.clients import ClientCall, Script
+from fencepost.program.clock_loops import is_in_waiting_loop
 from fencepost.schedules.actor import Actor, Backend
 from fencepost.schedules.executions import Execution, Inconclusive
 from fencepost.schedules.footprints import OPAQUE
@@ -107,9 +110,8 @@ class _Explorer:
         search = Search(run, new_independence(), budget=budget(context, SCHEDULES_PER_SEQUENCE))
         for execution in search:
             if not execution.is_recalled:
-                # A call that only closes a file cannot be paused, but it still falls into the middle of its rival.
-                was_paused = actor_logs(execution)[0].failpoints > 0
-                context.count_fault(self._race.call, SCHEDULES, during_call=was_paused)
+                # A call that cannot be paused still falls into the middle of its rival.
+                context.count_fault(self._race.call, SCHEDULES, during_call=was_call_intercepted(execution))
                 self._explored.add(execution)
         self._explored.claim(search.coverage)
 
@@ -144,11 +146,16 @@ class _Explorer:
             if execution.deadlocked:
                 raise Inconclusive("a call waits for a lock that another handle holds")
             operation, *rivals = (each for log in actor_logs(execution) for each in log.operations)
-            trial.check_race(
-                FaultEvent(Scheduled(turns_of(execution, trial.session.storage.kind)), operation, tuple(rivals))
-            )
+            trial.check_race(FaultEvent(self._fault_of(execution), operation, tuple(rivals)))
             trial.follow(probes)
         return execution
+
+    def _fault_of(self, execution: Execution) -> Scheduled:
+        turns = turns_of(execution, self._context.session.storage.kind)
+        if self._race.lets_time_pass:  # here, the time of a pause must count
+            return Scheduled(turns)
+        logs = zip(RACERS, actor_logs(execution), strict=True)
+        return Scheduled(turns, with_deadline=frozenset(client for client, log in logs if log.has_deadline))
 
 
 class _RunningHost(ProcessHost):
@@ -172,9 +179,16 @@ def _act(race: _Race, calls: Script, client: Client) -> bool:
     plain_calls = tuple(call.plain for call in calls)
     caller = Caller(client.session, number, plain_calls, pauses_at_start=race.lets_time_pass and number == FIRST_CLIENT)
 
+    has_deadline = False
+
+    def note_reading(reader: FrameType) -> None:
+        nonlocal has_deadline
+        has_deadline = has_deadline or (is_under_test(reader) and is_in_waiting_loop(reader))
+
     def make_calls() -> ActorLog:
-        log = caller.make_calls(FIRST_CLIENT)
-        return replace(log, operations=list(map(as_made_by, calls, log.operations)))
+        with client.session.clock.on_reading(note_reading):
+            log = caller.make_calls(FIRST_CLIENT)
+        return replace(log, operations=list(map(as_made_by, calls, log.operations)), has_deadline=has_deadline)
 
     link = PipeLink(client.pipe)
     link.recv()

@@ -8,15 +8,16 @@ from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool, in
 from fencepost.gate.reproducer.faults import render_fault
 from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
-from fencepost.gate.reproducer.lines import define_function, paragraphs
+from fencepost.gate.reproducer.lines import define_function, indented, paragraphs
 from fencepost.gate.reproducer.names import letter_of
 from fencepost.gate.reproducer.steps import Step, sleep_s
 from fencepost.gate.reproducer.symptoms import Symptom, WrongCall, expected_of_last_step
-from fencepost.gate.violations.faults import Killed, KilledAt, Scheduled, Turn
+from fencepost.gate.violations.faults import Killed, KilledAt, Scheduled
 from fencepost.gate.violations.timeline import FaultEvent, ProbesBegin
 from fencepost.model.base import RESTART, WAIT
 from fencepost.model.clients import KILL
 from fencepost.model.history import Operation
+from fencepost.program.deadlines import time_standing_still
 from fencepost.program.turns import CALL, END, SIGKILL, TURN_TIMEOUT_S, begin_call, in_turns
 
 CALL_TIMEOUT_S = 30  # if no turn waits for a lock, the timeout only has to outlast a call on a busy machine
@@ -44,7 +45,7 @@ class HolderWriter:
     """Writes the body of one program."""
 
     def __init__(self, calls: CallWriter, symptom: Symptom) -> None:
-        self.tools: list[Tool] = [begin_call, in_turns]
+        self.tools: list[Tool] = [begin_call, in_turns, time_standing_still]
         self._calls = calls
         self._symptom = symptom
         self._processes: dict[int, _Process] = {}
@@ -61,7 +62,7 @@ class HolderWriter:
             elif isinstance(step, Operation):
                 self._operation(step, is_last=is_last)
             elif isinstance(step, FaultEvent) and isinstance(step.fault, Scheduled):
-                self._race(step, step.fault.turns, is_last=is_last)
+                self._race(step, step.fault, is_last=is_last)
             elif isinstance(step, FaultEvent):
                 self._fault(step, is_last=is_last)
 
@@ -120,15 +121,17 @@ class HolderWriter:
         else:
             self._finish_call(process, str(event.operation.call))
 
-    def _race(self, event: FaultEvent, turns: Sequence[Turn], *, is_last: bool) -> None:
+    def _race(self, event: FaultEvent, fault: Scheduled, *, is_last: bool) -> None:
         operations = (event.operation, *event.rivals)
         earlier_calls = {operation.client: self._opened(operation.client).calls for operation in operations}
         for operation in operations:
             process = self._processes[operation.client]
             expectation = self._expectation(is_last=is_last and operation is event.operation)
             lines = self._call_lines(operation, OutcomeDisplay(prints=True, actor=process.letter))
+            if operation.client in fault.with_deadline:
+                lines = [f"with {time_standing_still.__name__}():  # or a pause uses up its timeout", *indented(lines)]
             self._add_call(process, [*expectation, *lines])
-        for turn in turns:
+        for turn in fault.turns:
             process = self._processes[turn.actor]
             self._has_waits |= turn.waits
             if turn.point == END:

@@ -91,6 +91,8 @@ class Scheduled(Fault):
     """The call and its rivals take turns, each client in a process of its own. An actor's number is its client's."""
 
     turns: tuple[Turn, ...]
+    with_deadline: frozenset[int] = field(default=frozenset(), compare=False)
+    """The actors that would give up if the time that they are paused counted."""
 
 
 @dataclass(frozen=True)

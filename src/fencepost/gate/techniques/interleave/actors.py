@@ -40,6 +40,8 @@ class ActorLog:
 
     operations: list[Operation] = field(default_factory=list)
     failpoints: int = 0
+    has_deadline: bool = False
+    """Whether one of its loops depends on the time of day. Only the races of a lock find that out."""
     tickets: Tickets = field(default_factory=dict)
     """What an actor in a process of its own passes back."""
 
