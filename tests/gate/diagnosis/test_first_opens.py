@@ -4,6 +4,7 @@ from types import ModuleType, SimpleNamespace
 
 import pytest
 
+from fencepost.base.call_sites import CallSite
 from fencepost.findings.diagnostics import Role
 from fencepost.findings.traces import CallTrace, Event, FileAction, FileOperation, Milestone
 from fencepost.gate.diagnosis.diagnose import diagnose
@@ -44,6 +45,15 @@ def first_add(client, times_ns):
     return Operation(Call("add"), 1, client, trace=trace)
 
 
+def diagnose_race(operations, model):
+    history = tuple(overlapping(operations, start=0))
+    module = ModuleType("check_counter")
+    module.__file__ = "check_counter.py"
+    storage = SimpleNamespace(kind=None)
+    target = Target(name="check_counter", module=module, model=model, storage=storage, instruments=None)
+    return diagnose(Violation(NotLinearizable(operations), steps=operations, history=history), target)
+
+
 @pytest.mark.parametrize(
     ("model", "message"),
     [
@@ -54,13 +64,7 @@ def first_add(client, times_ns):
 )
 def test_a_write_that_open_overwrites_is_not_blamed_on_the_operation(model, message):
     operations = (first_add(0, [1, 2, 20, 21, 22, 23]), first_add(1, [10, 11, 12, 13, 14, 15]))
-    history = tuple(overlapping(operations, start=0))
-    module = ModuleType("check_counter")
-    module.__file__ = "check_counter.py"
-    storage = SimpleNamespace(kind=None)
-    target = Target(name="check_counter", module=module, model=model, storage=storage, instruments=None)
-
-    diagnostic = diagnose(Violation(NotLinearizable(operations), steps=operations, history=history), target)
+    diagnostic = diagnose_race(operations, model)
 
     assert diagnostic.message == message
     assert diagnostic.help.startswith("open() races with other processes")
@@ -72,6 +76,24 @@ def test_a_write_that_open_overwrites_is_not_blamed_on_the_operation(model, mess
         "read data",
         "rename new to data",
     ]
+
+
+class Flag(Counter):
+    def add(self, _state):
+        return 1, 1
+
+
+def test_a_failed_open_is_not_blamed_on_two_other_calls_that_overlap():
+    line_in_open = (CallSite("check_counter.py", 3, "open"),)
+    events = [Event(Milestone.OPENING, (), 1), Event(Milestone.RAISED, line_in_open, 30)]
+    trace = CallTrace(started_ns=1, ended_ns=31, events=events)
+    failed_open = Operation(Call("add"), Raised("FileExistsError"), 2, trace=trace)
+    operations = (first_add(0, [2, 3, 4, 5, 6, 23]), first_add(1, [10, 11, 12, 13, 14, 15]), failed_open)
+
+    diagnostic = diagnose_race(operations, Flag())
+
+    assert diagnostic.message == "open() fails if another process opens the storage at the same time"
+    assert diagnostic.location.function == "open"
 
 
 @pytest.mark.parametrize(("error", "is_the_bug"), [("FileExistsError", True), ("Duplicate", False)])

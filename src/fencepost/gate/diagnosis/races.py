@@ -104,6 +104,8 @@ class _Rules:
         self._has_wrong_results = evidence.has_wrong_results(race)
         self._is_only_suspect = self._has_wrong_results or (len(evidence.races) == 1 and evidence.faulted is None)
         self._pairs = [(one, other) for one, other in permutations(race, 2) if one.actor != other.actor]
+        if evidence.fails_to_open_concurrently:  # what the other calls did to each other cannot explain that
+            self._pairs = [pair for pair in self._pairs if any(call.stopped_in_open for call in pair)]
 
     def removed_lock(self) -> Conclusion | None:
         """One call locks a file that is deleted, and before it ends, another locks a new file of the same name."""
