@@ -387,3 +387,21 @@ def preview(con):
 """
     result = run_check(write_check_file(tmp_path, ACCOUNTS + source), Check("interleave", "preview", seed=1))
     assert result.finding.diagnostic.kind is Kind.RACE_CONDITION
+
+
+def test_the_help_does_not_speak_of_a_model_that_the_file_lacks(tmp_path):
+    source = """
+import os
+def open(path): return {"path": path, "is_there": os.path.exists(path)}
+def add(file):
+    if not file["is_there"]:
+        os.close(os.open(file["path"], os.O_CREAT))
+        file["is_there"] = True
+def remove(file):
+    if file["is_there"]:
+        os.unlink(file["path"])  # here
+        file["is_there"] = False
+"""
+    diagnostic = diagnose(tmp_path, source, "interleave", "remove")
+    assert diagnostic.kind is Kind.WRONG_RESULT
+    assert diagnostic.help == "fix the code or, if it behaves as intended, write a MODEL that allows this"

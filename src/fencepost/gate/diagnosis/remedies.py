@@ -24,6 +24,8 @@ def remedy(evidence: TrialEvidence, conclusion: Conclusion, target: Target) -> s
         return "start a transaction that may write with BEGIN IMMEDIATE, or retry all of it after a lock error"
     if conclusion.help:
         return conclusion.help
+    if conclusion.kind is Kind.WRONG_RESULT and target.is_inferred:
+        return "fix the code or, if it behaves as intended, write a MODEL that allows this"
     layer = _layer_of(conclusion.steps)
     return (
         _for_sharing(evidence, conclusion)
