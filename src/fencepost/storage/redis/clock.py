@@ -3,12 +3,16 @@
 While Python's clock is frozen, the server's stands still at the same time, rounded to a millisecond. So no real time
 counts, however long the server or a client is kept from running. These rules keep it that way:
 
-- The clock is set before a packet, and only if Python's has moved. The server first executes what it has received,
-  because a client may have left without its response. The packet is sent once the server reports the new time: for a
-  millisecond after each reading of its clock, the server instead adds the progress of a monotonic one.
+- The clock is set before a packet, and only if Python's has moved. For a millisecond after each reading of its clock,
+  the server instead adds the progress of a monotonic one, so the packet is held back for that long.
 - That addition stays within the rounded millisecond, but goes back and forth in it. So a packet that reads the time
   with ``TIME`` is the last in its millisecond, and Python's clock moves on before the next.
+- Before a jump, the server executes what it has received, because a client may have left without its response.
 - The server cannot time out a blocking command. The sender of such a command waits for it, and ends it.
+
+Python's clock ticks by a millisecond between any two calls, and to wait for each tick would double the time of a check.
+So an ordinary packet may find the server a few ticks behind: never by more than ``MAX_STEP_NS``, and never after a
+longer wait. A packet that reads the time is exact, and so is a step of a schedule, which must be repeatable.
 
 The clock runs only in three cases: Python's clock runs too; no client has been seen, so there may be one that bypasses
 the interceptor and needs its timeouts; or one packet has waits with and without a timeout, since the server does not
@@ -24,6 +28,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
 from fencepost.drivers.resp import RedisCommand
+from fencepost.schedules.actor import current_actor
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.connection import AdminConnection
 from fencepost.storage.redis.responses import pause, timing_out
@@ -34,6 +39,8 @@ from fencepost.storage.time.server_clock import ServerClock
 JUMP_S = 2  # more than the real time between two commands
 EXTRAPOLATION_S = 0.0011
 """For up to a millisecond after it has read the time, the server adds that of a monotonic clock."""
+TICK_NS = 10**6
+MAX_STEP_NS = 10 * TICK_NS  # a longer step is a jump
 MAX_STALE_READINGS = 5000  # a count, because a stall could use up any timeout
 MAX_PACKETS_PER_MS = 1000
 """A key lives through the millisecond in which its ``PTTL`` is 0. A loop that sleeps for that long must end, too."""
@@ -62,7 +69,9 @@ class ClockSync:
         self._server_clock = server_clock
         self._has_seen_client = has_seen_client
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
-        # The last setting for which this process has waited. Whoever has written a newer one may still be waiting.
+        # The last frozen time and the last running setting for which this process has waited. The file does not tell
+        # that, since whoever has written it may still be waiting.
+        self._adopted_ns = 0
         self._adopted_setting = ""
         self._steps_back = python_clock.steps_back
         # All forks share these three. The first is the earliest millisecond of the next packet, on Python's clock.
@@ -102,13 +111,14 @@ class ClockSync:
     @contextlib.contextmanager
     def sending(self, connection: socket.socket, packet: bytes, commands: Sequence[RedisCommand]) -> Iterator[None]:
         """Set the server's clock for a packet that is sent within the context. Call ``prepare`` first."""
-        self.sync()
+        reads_time = self._reads_time(commands)
+        self.sync(is_exact=reads_time or current_actor() is not None)
         server_clock = self._server_clock
         # The server's clock stays frozen after a check, which a thread may outlast.
-        if server_clock is None or not (self._python_clock.is_frozen or server_clock.is_frozen):
+        if server_clock is None or not (self._python_clock.is_frozen or server_clock.frozen_ns()):
             yield
             return
-        if self._is_running and self._reads_time(commands):
+        if self._is_running and reads_time:
             pause(EXTRAPOLATION_S)  # an extrapolated time may be ahead of the next reading
 
         is_endless = [bool(NO_TIMEOUT.fullmatch(timeout)) for timeout in timeouts_in(commands)]
@@ -121,8 +131,11 @@ class ClockSync:
             with timing_out(connection, packet, self._url):
                 yield
 
-    def sync(self) -> None:
-        """Set the server's clock to Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
+    def sync(self, *, is_exact: bool = True) -> None:
+        """Set the server's clock to Python's time. Raise ``ConfigError`` if it must jump, but cannot.
+
+        Unless ``is_exact``, the server may take a moment to see a tick.
+        """
         if self._server_clock is None:
             if self._detect_jump():
                 self._require_no_expiring_keys()
@@ -131,7 +144,7 @@ class ClockSync:
         elif self._is_running or not self._has_seen_client():
             self._run(self._server_clock)
         else:
-            self._freeze(self._server_clock)
+            self._freeze(self._server_clock, is_exact=is_exact)
 
     @property
     def _is_running(self) -> bool:
@@ -153,6 +166,23 @@ class ClockSync:
         if setting != previous or setting != self._adopted_setting:
             pause(EXTRAPOLATION_S)
             self._adopted_setting = setting
+
+    def _freeze(self, server_clock: ServerClock, *, is_exact: bool) -> None:
+        """Stop the server's clock at Python's millisecond."""
+        time_ns = _rounded_ns(server_clock)
+        previous_ns = server_clock.frozen_ns()
+        if time_ns != previous_ns:
+            self._packets_in_ms[0] = 0
+        elif time_ns == self._adopted_ns:
+            return
+        if previous_ns is None or max(abs(time_ns - previous_ns), abs(time_ns - self._adopted_ns)) > MAX_STEP_NS:
+            self._jump(server_clock)
+            return
+        server_clock.freeze_at(time_ns)
+        is_tick = self._adopted_ns <= previous_ns <= time_ns <= previous_ns + TICK_NS
+        if is_exact or not is_tick:
+            pause(EXTRAPOLATION_S)
+            self._adopted_ns = time_ns
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
@@ -178,21 +208,17 @@ class ClockSync:
         if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
             raise ConfigError(f"cannot test keys that expire, {_CLOCK_CANNOT_BE_SET}")
 
-    def _freeze(self, server_clock: ServerClock) -> None:
-        """Stop the server's clock at Python's millisecond, and wait until the server has read it."""
-        if server_clock.setting() == self._adopted_setting and server_clock.is_frozen_at(_rounded_ns(server_clock)):
-            return
-        self._packets_in_ms[0] = 0
+    def _jump(self, server_clock: ServerClock) -> None:
+        """Stop the server's clock at Python's millisecond, and wait until the server reports that time."""
         with AdminConnection(self._url) as connection:
             # Connecting includes a PING. A second one ends the round of the event loop that has read earlier packets.
             connection.execute("PING")
             for _ in range(MAX_STALE_READINGS):
                 server_clock.freeze_at(_rounded_ns(server_clock))  # each time, since another process may change it
-                setting = server_clock.setting()
                 seconds, microseconds = map(int, connection.execute("TIME"))
                 milliseconds, extrapolated_us = divmod(seconds * 10**6 + microseconds, 1000)
                 if milliseconds * 10**6 == _rounded_ns(server_clock):
-                    self._adopted_setting = setting
+                    self._adopted_ns = milliseconds * 10**6
                     return
                 pause((1000 - extrapolated_us) / 1e6)
         raise ConfigError(

@@ -26,12 +26,12 @@ class ServerClock:
         with file.open("r+b") as opened:
             self._content = mmap.mmap(opened.fileno(), 0)
 
-    @property
-    def is_frozen(self) -> bool:
-        return not self.setting().startswith(_SIGNS)
-
-    def is_frozen_at(self, time_ns: int) -> bool:
-        return self.setting() == _timestamp(time_ns)
+    def frozen_ns(self) -> int | None:
+        """Return the time at which the clock is frozen, or None if it runs."""
+        setting = self.setting()
+        if setting.startswith(_SIGNS):
+            return None
+        return int(setting.replace(".", "")[:-1]) * 1000  # without the trailing half microsecond
 
     def freeze(self) -> None:
         """Stop the clock at Python's time."""
@@ -39,7 +39,9 @@ class ServerClock:
 
     def freeze_at(self, time_ns: int) -> None:
         """Stop the clock at this time, rounded to a microsecond."""
-        self._write(_timestamp(time_ns))
+        seconds, microseconds = divmod((time_ns + 500) // 1000, 10**6)
+        # libfaketime reads a float and truncates it. The trailing half microsecond keeps it from losing a whole one.
+        self._write(f"{seconds}.{microseconds:06}5")
 
     def run(self) -> None:
         """Let the clock run from Python's time. If Python's clock runs too, a repeated call changes nothing."""
@@ -87,9 +89,3 @@ class ServerClock:
         else:
             self._content[LINE_WIDTH + 1 : -1] = line
             self._content[:1] = COMMENT
-
-
-def _timestamp(time_ns: int) -> str:
-    seconds, microseconds = divmod((time_ns + 500) // 1000, 10**6)
-    # libfaketime reads a float and truncates it. The trailing half microsecond keeps it from losing a whole one.
-    return f"{seconds}.{microseconds:06}5"
