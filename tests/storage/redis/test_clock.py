@@ -11,7 +11,9 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox, Topic
 from fencepost.drivers.resp import encode_commands
+from fencepost.storage.files.opens import FileOpenInterceptor
 from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.interception.failpoints import on_failpoint
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.redis.clock import MAX_PACKETS_PER_MS, ClockSync
 from fencepost.storage.time.clock import START
@@ -181,6 +183,17 @@ def test_a_blocking_command_of_a_client_that_bypasses_the_interceptor_times_out(
     with connect(storage, directory) as connection:
         os.write(connection.fileno(), encode_commands(["BLPOP", "empty", 0.01]))
         assert connection.recv(99) == NULL_ARRAY
+
+
+def test_setting_the_clock_and_ending_a_wait_are_no_failpoints(instruments, resources, directory):
+    resources.enter_context(FileOpenInterceptor().installed())
+    _, client = start_storage(instruments, resources, directory)
+    client.ping()  # connecting may import modules
+    failpoints = []
+    instruments.clock.advance(1)
+    with on_failpoint(failpoints.append):
+        client.blpop("empty", 1)
+    assert [failpoint.text for failpoint in failpoints] == ["BLPOP empty 1"]
 
 
 def test_a_clock_that_the_server_ignores_is_reported(instruments, server, tmp_path, monkeypatch):

@@ -1,5 +1,6 @@
 """A minimal Redis client, so that Fencepost works with whichever client library the user has, or none."""
 
+import io
 import os
 import socket
 from collections.abc import Sequence
@@ -18,6 +19,22 @@ class RedisError(Exception):
     """The server responded with an error."""
 
 
+class _UnseenReader(io.RawIOBase):
+    """Reads from a socket in the middle of a call, without being taken for the code under test.
+
+    ``makefile`` calls ``recv_into``, which a profiler would attribute to that code. ``os.fdopen`` would be a failpoint.
+    """
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection = connection
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return os.readv(self._connection.fileno(), [buffer])
+
+
 class AdminConnection:
     """A connection of Fencepost's own, which starts in database 0. Its commands are not failpoints.
 
@@ -29,8 +46,7 @@ class AdminConnection:
             self._socket = socket.create_connection((url.host, url.port), CONNECT_TIMEOUT_S)
         self._socket.settimeout(None)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # Avoid `makefile`: it calls `recv_into`, which a profiler would attribute to the code under test.
-        self._reader = os.fdopen(os.dup(self._socket.fileno()), "rb")
+        self._reader = io.BufferedReader(_UnseenReader(self._socket))
         try:
             if url.password:
                 self.execute("AUTH", url.user or "default", url.password)
