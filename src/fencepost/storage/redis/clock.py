@@ -40,7 +40,7 @@ JUMP_S = 2  # more than the real time between two commands
 EXTRAPOLATION_S = 0.0011
 """For up to a millisecond after it has read the time, the server adds that of a monotonic clock."""
 TICK_NS = 10**6
-MAX_STEP_NS = 10 * TICK_NS  # a longer step is a jump
+MAX_STEP_NS = 50 * TICK_NS  # a longer step is a jump; most trials have fewer calls, and need none
 MAX_STALE_READINGS = 5000  # a count, because a stall could use up any timeout
 MAX_PACKETS_PER_MS = 1000
 """A key lives through the millisecond in which its ``PTTL`` is 0. A loop that sleeps for that long must end, too."""
