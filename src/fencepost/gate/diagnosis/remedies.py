@@ -24,14 +24,18 @@ def remedy(evidence: TrialEvidence, conclusion: Conclusion, target: Target) -> s
         return "start a transaction that may write with BEGIN IMMEDIATE, or retry all of it after a lock error"
     if conclusion.help:
         return conclusion.help
-    if conclusion.kind is Kind.WRONG_RESULT and target.is_inferred:
-        return "fix the code or, if it behaves as intended, write a MODEL that allows this"
     layer = _layer_of(conclusion.steps)
     return (
         _for_sharing(evidence, conclusion)
         or _for_crash(evidence, conclusion, layer, target)
-        or remedy_for(conclusion.kind, layer, anomaly=conclusion.anomaly)
+        or _for_kind(conclusion, layer, target)
     )
+
+
+def _for_kind(conclusion: Conclusion, layer: DataLayer | None, target: Target) -> str:
+    if conclusion.kind is Kind.WRONG_RESULT and target.is_inferred:  # the usual help presumes that there is a model
+        return "fix the code or, if it behaves as intended, write a MODEL that allows this"
+    return remedy_for(conclusion.kind, layer, anomaly=conclusion.anomaly)
 
 
 def _for_effects(evidence: TrialEvidence, problem: WrongEffects, trigger: Trigger) -> str:
