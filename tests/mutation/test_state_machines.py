@@ -205,9 +205,11 @@ def test_a_bug_that_needs_a_history_is_found_in_few_calls_whatever_the_seed(tmp_
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(1200)  # Hypothesis may shrink for five minutes, and does so twice
+@pytest.mark.timeout(3600)  # on a busy machine, Hypothesis may shrink for many minutes, and does so twice
 @pytest.mark.parametrize("name", NEED_HYPOTHESIS)
-def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_path, name):
+def test_hypothesis_finds_a_deep_bug_and_its_seed_repeats_the_short_report(tmp_path, monkeypatch, name):
+    # Otherwise the shrinker gives up after five minutes, so that its result would depend on the load of the machine.
+    monkeypatch.setattr("hypothesis.internal.conjecture.engine.MAX_SHRINKING_SECONDS", 3600)
     source = changed_worker(*NEED_HYPOTHESIS[name])
     first, second = (mismatch_with("worker", source, tmp_path) for _ in range(2))
     assert "@reproduce_failure(" in "".join(first.__notes__)
