@@ -25,6 +25,7 @@ from fencepost.schedules.strategies import Chooser, replay
 
 SCHEDULES = Stat("interleavings", plural="schedules")
 RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="concurrent call")
+_ON_OPEN_FILES = (FileVerb.READ, FileVerb.WRITE, FileVerb.FLOCK, FileVerb.LOCKF)
 
 
 def count_schedule(context: CheckContext, call: Call, rival_calls: int) -> None:
@@ -40,7 +41,7 @@ def was_call_intercepted(execution: Execution) -> bool:
     if actor_logs(execution)[0].failpoints:
         return True
     marks = {mark for action in execution.actions if action.actor == 0 for mark in action.marks}
-    return any(verb.value in marks for verb in FileVerb)
+    return any(verb.value in marks for verb in _ON_OPEN_FILES)
 
 
 class Hosting(Enum):
