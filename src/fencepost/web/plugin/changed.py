@@ -15,9 +15,9 @@ WATCH = pytest.StashKey[Watch]()
 def start_watching(config: pytest.Config, revision: str) -> None:
     try:
         tree = working_tree(revision, config.rootpath)
+        impact = impact_of(tree, config.getini("python_files"), config.getini("fencepost_functions"))
     except ConfigError as error:
         raise pytest.UsageError(str(error)) from None
-    impact = impact_of(tree, config.getini("python_files"), config.getini("fencepost_functions"))
     config.stash[WATCH] = Watch(tree.root, impact)
     config.pluginmanager.register(config.stash[WATCH], "fencepost-watch")
     resources = contextlib.ExitStack()

@@ -1,13 +1,24 @@
-"""Asks Git which files differ from a revision."""
+"""Asks Git which files differ from a revision. No configuration of Git may hide one.
+
+Git names the target of a symbolic link, whereas Python and the frameworks name the link. So a file is also listed under
+each *alias* that a link gives it, and has changed under that name, too.
+"""
 
 import os
 import subprocess
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line
+
+_MODE_OF_NOTHING = "000000"
+_MODE_OF_LINK = "120000"
+_MODE_OF_SUBMODULE = "160000"
+_DIFF = ("-c", "diff.autoRefreshIndex=true", "diff", "--raw", "-z", "--no-renames", "--ignore-submodules=untracked")
+"""The untracked files of a submodule do not count, since a test run leaves some there."""
+_VARIABLES_OF_HOOKS = ("GIT_DIR", "GIT_COMMON_DIR", "GIT_INDEX_FILE")
 
 
 @dataclass(frozen=True)
@@ -18,10 +29,18 @@ class WorkingTree:
     commit: str
     """The revision with which they are compared."""
     files: Sequence[str]
-    """The files that Git does not ignore, and the deleted ones."""
+    """The files that Git does not ignore, the deleted ones, and the aliases."""
     changed: Sequence[str]
     added: Collection[str]
     """The changed files that the revision does not have."""
+    former_directories: Collection[str] = ()
+    """The changed files that were submodules at the revision, or links that may have led to a directory."""
+    originals: Mapping[str, str] = field(default_factory=dict)
+    """The file for which each changed alias stands."""
+
+    def is_directory(self, file: str) -> bool:
+        """Return whether a changed file is or was a whole directory, whose content Git does not list."""
+        return file in self.former_directories or (self.root / file).is_dir()
 
     def read(self, file: str) -> bytes:
         """Return the current content, which is empty for a deleted file."""
@@ -29,38 +48,104 @@ class WorkingTree:
         return path.read_bytes() if path.is_file() else b""
 
     def read_old(self, file: str) -> bytes:
-        """Return the content at the revision, which is empty for an added file."""
-        if file in self.added or (self.root / file).is_dir():  # a directory is a submodule
+        """Return the content at the revision, which is empty for an added file and for a directory."""
+        file = self.originals.get(file, file)
+        if file in self.added or self.is_directory(file):
             return b""
         return _git(self.root, "cat-file", "blob", f"{self.commit}:{file}")
 
 
 def working_tree(revision: str, directory: Path) -> WorkingTree:
     """Compare the working tree with a revision. A file that is neither tracked nor ignored counts as new."""
-    root = Path(os.fsdecode(_git(directory, "rev-parse", "--show-toplevel")).removesuffix("\n"))
+    root = Path(os.fsdecode(_git(directory, "rev-parse", "--show-toplevel")).removesuffix("\n")).resolve()
     try:
         commit = _git(root, "rev-parse", "--verify", "--end-of-options", f"{revision}^{{commit}}").decode().strip()
     except ConfigError:
         raise ConfigError(
             f"--fencepost-changed: Git does not know the revision {revision!r}; in a shallow clone, fetch it first"
         ) from None
-    diff = ("diff", "--name-only", "-z", "--no-renames")
-    old = _names(_git(root, *diff, "--diff-filter=a", commit, "--"))
-    new = _names(_git(root, *diff, "--diff-filter=A", commit, "--"))
-    new += _names(_git(root, "ls-files", "-z", "--others", "--exclude-standard"))
-    files = {*old, *new, *_names(_git(root, "ls-files", "-z", "--recurse-submodules"))}
-    return WorkingTree(root.resolve(), commit, sorted(files), sorted({*old, *new}), set(new) - set(old))
+    modes = _former_modes(root, commit)
+    changed = {*modes, *_hidden_edits(root)}
+    files = {*changed, *_list(root, "--recurse-submodules")}
+    ignored = _list(root, "--others", "--ignored", "--exclude-standard", "--directory")  # `local.py` may be a link
+    links = [each for each in (*files, *ignored) if os.path.islink(f"{root}/{each}")]
+    aliases = set(_aliases(root, files, links))
+    by_target = {os.path.realpath(root / file): file for file in sorted(changed)}
+    targets = {alias: os.path.realpath(root / alias) for alias in aliases - changed}
+    originals = {alias: by_target[target] for alias, target in targets.items() if target in by_target}
+    return WorkingTree(
+        root,
+        commit,
+        sorted(files | aliases),
+        sorted({*changed, *originals}),
+        added={file for file, mode in modes.items() if mode == _MODE_OF_NOTHING},
+        former_directories={file for file, mode in modes.items() if _may_have_been_directory(root / file, mode)},
+        originals=originals,
+    )
 
 
-def _names(output: bytes) -> list[str]:
-    return [os.fsdecode(name) for name in output.split(b"\0") if name]
+def _former_modes(root: Path, commit: str) -> dict[str, str]:
+    """Return the mode that each changed file has at the revision."""
+    fields = _fields(_git(root, *_DIFF, commit, "--"))  # such as `:100644 000000 5f1a 0000 D`, and then the name
+    modes = {name: header.removeprefix(":").split()[0] for header, name in zip(fields[::2], fields[1::2], strict=True)}
+    return dict.fromkeys(_list(root, "--others", "--exclude-standard"), _MODE_OF_NOTHING) | modes
+
+
+def _may_have_been_directory(path: Path, former_mode: str) -> bool:
+    return former_mode == _MODE_OF_SUBMODULE or (former_mode == _MODE_OF_LINK and not path.is_file())
+
+
+def _hidden_edits(root: Path) -> Iterator[str]:
+    """Yield the edited files that ``git diff`` does not read, because of ``assume-unchanged`` or ``skip-worktree``."""
+    for entry in _list(root, "-v", "--stage"):
+        header, _, file = entry.partition("\t")
+        tag, mode, blob, _ = header.split()
+        is_unread = tag.islower() or tag == "S"
+        if not is_unread or mode == _MODE_OF_LINK or not (root / file).is_file():
+            continue
+        if _git(root, "hash-object", "--", file).decode().strip() != blob:
+            yield file
+
+
+def _aliases(root: Path, files: Collection[str], links: Sequence[str]) -> Iterator[str]:
+    """Yield each link to a file of the repository, and the names that a link to a directory gives to its files."""
+    for link in links:
+        target = Path(os.path.realpath(root / link))
+        if not target.is_relative_to(root):
+            continue
+        name = target.relative_to(root).as_posix()
+        if name in files:
+            yield link
+        elif target.is_dir():
+            prefix = "" if target == root else f"{name}/"
+            yield from (f"{link}/{file.removeprefix(prefix)}" for file in files if file.startswith(prefix))
+
+
+def _list(root: Path, *options: str) -> list[str]:
+    return _fields(_git(root, "ls-files", "-z", *options))
+
+
+def _fields(output: bytes) -> list[str]:
+    return [os.fsdecode(each) for each in output.split(b"\0") if each]
 
 
 def _git(directory: Path, *arguments: str) -> bytes:
+    command = ["git", *arguments]
     try:
-        process = subprocess.run(["git", *arguments], cwd=directory, capture_output=True, check=False)  # noqa: S603, S607
+        process = subprocess.run(command, cwd=directory, env=_environment(directory), capture_output=True, check=False)  # noqa: S603
     except OSError as error:
         raise ConfigError(f"--fencepost-changed needs Git ({error})") from None
     if process.returncode:
         raise ConfigError(f"--fencepost-changed: {one_line(process.stderr.decode(errors='replace').strip())}")
     return process.stdout
+
+
+def _environment(directory: Path) -> dict[str, str]:
+    """Leave out what Git exports to its hooks. With only ``GIT_DIR``, it would take any directory for the root.
+
+    The variables stay if they are the user's way to say where the repository is.
+    """
+    can_be_found = any((each / ".git").exists() for each in (directory, *directory.parents))
+    if "GIT_WORK_TREE" in os.environ or not can_be_found:
+        return dict(os.environ)
+    return {name: value for name, value in os.environ.items() if name not in _VARIABLES_OF_HOOKS}

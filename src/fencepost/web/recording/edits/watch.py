@@ -13,6 +13,7 @@ from collections.abc import Generator, Hashable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from itertools import takewhile
 from pathlib import Path, PurePath
+from posix import stat  # tests may replace that of `os`
 from types import ModuleType
 from typing import Any
 
@@ -45,6 +46,8 @@ class Watch:
         self._marked_files = {each.file for each in impact.code}
         self._files = self._marked_files | impact.reasons_on_import.keys()
         self._stems = {module_of(file).name for file in self._files}
+        self._identities = {identity: file for file in self._files if (identity := _identity_of(root / file))}
+        self._real_places = {place: _real_place(root, place) for place in impact.functions}
         self._models: dict[type, str] = {}
         self._arrangements: set[Hashable] = set()
         """The endpoint and the path of each unaffected call that has only prepared the rows of its test."""
@@ -144,7 +147,8 @@ class Watch:
         edits = results.edits
         edits.is_idle |= self.is_idle
         edits.functions |= self._impact.functions
-        edits.reached |= {mark.place for trace in marks if trace.writes for mark in marks[trace]} & edits.functions
+        reached = {self._real_places.get(mark.place) for trace in marks if trace.writes for mark in marks[trace]}
+        edits.reached |= {place for place, real in self._real_places.items() if real in reached}
         tables = self._affected_tables()
         unaffected = set()
         for trace in marks:
@@ -229,13 +233,16 @@ class Watch:
     def _check_imports(self) -> None:
         """Look for a newly imported module from which an edit escapes, or that lacks its marks.
 
-        A module has none if it was compiled by another tool, or taken from a different copy.
+        A module has none if it was compiled by another tool, taken from a different copy, or imported through a link
+        that the analysis has not seen.
         """
         for name in sorted(set(sys.modules) - self._checked_modules) if self._files else ():
             self._checked_modules.add(name)
             module = sys.modules.get(name)
             origin = inspect.getattr_static(module, "__file__", None)  # `getattr` would load a lazy module
-            for file in self._files_of(name, Path(origin)) if isinstance(origin, str) else ():
+            if not isinstance(origin, str):
+                continue
+            for file in self._files_of(name, Path(origin)) or self._targets_of(origin):
                 reason = self._impact.reasons_on_import.get(file, "")
                 if not reason and not inspect.getattr_static(module, MARKS, None):
                     reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
@@ -245,7 +252,28 @@ class Watch:
         """Return the affected files of which a module may be the original or an installed copy."""
         stems = {module.rpartition(".")[2], module_of(origin.as_posix()).name} & self._stems
         paths = {file: self._root / file for file in sorted(self._files) if stems and module_of(file).name in stems}
+        if originals := [file for file, path in paths.items() if path == origin]:  # an alias has the same content
+            return originals
         return [file for file, path in paths.items() if _can_import(path, module) or _have_same_content(path, origin)]
+
+    def _targets_of(self, origin: str) -> list[str]:
+        """Return the affected file to which a path leads, whatever its name is."""
+        identity = _identity_of(origin)
+        return [self._identities[identity]] if identity in self._identities else []
+
+
+def _identity_of(path: str | Path) -> tuple[int, int] | None:
+    try:
+        status = stat(path)
+    except (OSError, ValueError):
+        return None
+    return status.st_dev, status.st_ino
+
+
+def _real_place(root: Path, place: str) -> tuple[str, str]:
+    """Return a key that is equal for a function and its aliases."""
+    file, _, function = place.partition("::")
+    return os.path.realpath(root / file), function
 
 
 def _tables_of(model: Any) -> list[str]:
