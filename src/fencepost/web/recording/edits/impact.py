@@ -172,7 +172,7 @@ class _Analysis:
         elif file.endswith(".py"):
             with contextlib.suppress(SyntaxError):
                 return self._edits_in_module(file, *(self._definitions(file, parse(each)) for each in (old, new)))
-        elif not (self._tree.root / file).is_dir():  # a submodule is a dependency
+        elif not self._tree.is_directory(file):  # a submodule is a dependency
             self._impact.files.add(file)
             return []
         self._affect_all(f"{file}:{files.first_difference(old, new)} has changed, and any code may depend on that")
