@@ -2,7 +2,7 @@
 
 import ast
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -50,6 +50,21 @@ def silence_output(config: pytest.Config) -> None:
     if capture is not None:
         capture.start_global_capturing()
         capture.suspend_global_capture()
+
+
+def root_and_ini_file(config: pytest.Config, paths: Sequence[str]) -> tuple[Path, Path | None]:
+    """Return the rootdir and the configuration file that pytest would choose for these paths on its command line."""
+    determine_setup = PYTEST.get(PYTEST.module("_pytest.config.findpaths"), "determine_setup")
+    arguments = config.known_args_namespace
+    overrides = {"override_ini": None} if "override_ini" in determine_setup.__code__.co_varnames else {}  # pytest 9
+    root, ini_file, *_ = determine_setup(
+        inifile=arguments.inifilename,
+        args=paths,
+        rootdir_cmd_arg=arguments.rootdir or None,
+        invocation_dir=config.invocation_params.dir,
+        **overrides,
+    )
+    return root, ini_file
 
 
 def copy_node_id(source: pytest.Item, target: pytest.Item) -> None:
