@@ -4,9 +4,12 @@ pytest loads it in every project that has Fencepost installed. So it is outside 
 if the option is given or a test uses a fixture.
 """
 
+import os
+import shlex
 import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
+from itertools import pairwise
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -141,10 +144,31 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     arguments = early_config.known_args_namespace
     if arguments.fencepost and _PlainImports not in sys.meta_path:
         sys.meta_path.insert(0, _PlainImports)
+    _reject_values_taken_for_paths(early_config)
     if arguments.fencepost and arguments.fencepost_changed is not None and not _platform_problem():
         from fencepost.web.plugin.changed import start_watching  # noqa: PLC0415 - see above
 
         start_watching(early_config, arguments.fencepost_changed)
+
+
+def _reject_values_taken_for_paths(config: pytest.Config) -> None:
+    """Refuse an option whose value has led pytest to another rootdir or configuration file.
+
+    pytest chooses those before it knows the options of plugins, and takes each word that exists for a path of tests.
+    """
+    paths = config.known_args_namespace.file_or_dir
+    words = [*shlex.split(os.environ.get("PYTEST_ADDOPTS", "")), *map(str, config.invocation_params.args)]
+    for option, value in pairwise(words):
+        if not option.startswith("--fencepost-") or "=" in option or value in paths or not os.path.exists(value):
+            continue
+        from fencepost.base.pytest_private import root_and_ini_file  # noqa: PLC0415 - see above
+
+        intended = root_and_ini_file(config, paths)
+        if intended not in ((config.rootpath, config.inipath), root_and_ini_file(config, [value, *paths])):
+            raise pytest.UsageError(
+                f"pytest has taken {value} for a path of tests, and so {config.rootpath} for the rootdir; "
+                f"write {option}={shlex.quote(value)}"
+            )
 
 
 class _PlainImports:
