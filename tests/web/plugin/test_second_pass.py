@@ -106,13 +106,21 @@ def test_all_tests_are_recorded_if_one_needs_its_predecessor(kitchen):
     assert outcome.report["requests"] == 6
 
 
-@pytest.mark.parametrize("second_time", ["pytest.fail('again')", "return", "__import__('os')._exit(1)"])
-def test_a_test_that_cannot_run_twice_fails_the_run_until_it_has_one_pass(kitchen, second_time):
+@pytest.mark.parametrize(
+    ("second_time", "quote"),
+    [
+        ("pytest.fail('again')", "(test_kitchen.py::test_serve has failed with again)"),
+        ("return", "does not repeat its request;"),
+        ("__import__('os')._exit(1)", "(a test has ended the process)"),
+    ],
+)
+def test_a_test_that_cannot_run_twice_fails_the_run_until_it_has_one_pass(kitchen, second_time, quote):
     once = f"{SERVE}    if open('events.log').read().count('run test_serve') > 1: {second_time}\n"
     pull_request(kitchen, EDIT_TO_SERVE, ("test_kitchen.py", SERVE, once))
     outcome = kitchen.run(CHANGED, "-k", "serve")
     assert outcome.exit_status == 2
     assert "--fencepost-one-pass" in outcome.report["errors"][0]
+    assert quote in outcome.report["errors"][0]
 
     (kitchen.directory / "events.log").unlink()
     assert kitchen.run(CHANGED, "-k", "serve", "--fencepost-one-pass").exit_status == 1
@@ -124,6 +132,126 @@ def test_an_edit_that_turns_out_to_affect_everything_also_affects_the_earlier_te
     pull_request(kitchen, ("menu.txt", "old", "new"), reads_menu)
     outcome = kitchen.run(CHANGED, "-k", "serve or show")
     assert (outcome.exit_status, outcome.report["changed"]["unaffected"]) == (1, [])
+
+
+RETRIES = """
+from _pytest.runner import runtestprotocol
+
+def pytest_runtest_protocol(item, nextitem):
+    reports = runtestprotocol(item, nextitem=nextitem, log=False)
+    if any(report.failed for report in reports):
+        reports = runtestprotocol(item, nextitem=nextitem, log=False)
+    for report in reports:
+        item.ihook.pytest_runtest_logreport(report=report)
+    return True
+"""
+
+
+def test_a_test_that_a_plugin_tries_again_is_judged_by_its_last_attempt(kitchen):
+    (kitchen.directory / "conftest.py").write_text(CONFTEST + RETRIES)
+    flaky = f"{SERVE}    assert open('events.log').read().count('run test_serve') != 2\n"
+    pull_request(kitchen, EDIT_TO_SERVE, ("test_kitchen.py", SERVE, flaky))
+    outcome = kitchen.run(CHANGED, "-k", "serve")
+    assert (outcome.exit_status, events(kitchen).count("run test_serve")) == (1, 3)
+
+
+COVERAGE = """
+import os
+
+class Coverage:
+    running = []
+
+    @classmethod
+    def current(cls):
+        return cls.running[-1] if cls.running else None
+
+    def start(self):
+        self.running.append(self)
+
+    def stop(self):
+        self.running.clear()
+
+    def switch_context(self, context):
+        assert self.running
+        self.save()
+
+    def save(self):
+        with open("events.log", "a") as log:
+            print("coverage is written", file=log)
+
+    erase = save
+"""
+MEASURES = """
+import coverage, logging
+
+measurement = coverage.Coverage()
+measurement.start()
+os.environ["COVERAGE_PROCESS_START"] = "setup.cfg"
+
+def pytest_runtest_call():
+    measurement.switch_context("call")
+    measurement.start()
+    logging.warning("a line of the log")
+    if coverage.Coverage.current() or "COVERAGE_PROCESS_START" in os.environ:
+        note("measured")
+
+def pytest_collectreport(report):
+    note(f"collected {report.nodeid}")
+"""
+
+
+def test_the_second_pass_adds_nothing_to_the_coverage_or_the_log(kitchen):
+    (kitchen.directory / "coverage.py").write_text(COVERAGE)
+    (kitchen.directory / "conftest.py").write_text(CONFTEST + MEASURES)
+    pull_request(kitchen, EDIT_TO_SERVE)
+    outcome = kitchen.run(CHANGED, "-k", "serve", "--log-file=tests.log")
+    assert (outcome.exit_status, events(kitchen).count("run test_serve")) == (1, 2)
+    once = ["measured", "coverage is written", "collected test_kitchen.py"]
+    assert [events(kitchen).count(each) for each in once] == [1, 1, 1]
+    assert (kitchen.directory / "tests.log").read_text().count("a line of the log") == 1
+
+
+def test_with_workers_each_test_runs_once_and_in_a_worker(kitchen):
+    needs_worker = f"{SERVE}    __import__('os').environ['PYTEST_XDIST_WORKER']\n"
+    pull_request(kitchen, EDIT_TO_SERVE, ("test_kitchen.py", SERVE, needs_worker))
+    outcome = kitchen.run(CHANGED, "-n1", "-k", "serve or dish")
+    assert (outcome.exit_status, outcome.examined) == (1, {"POST /pots/<int:key>/serve"})
+    assert events(kitchen).count("run test_serve") == 1
+
+
+IN_MAIN_PROCESS = """
+def pytest_sessionstart(session):
+    if not hasattr(session.config, "workerinput"):
+        {}
+"""
+IN_OTHER_WORKER = """
+import time
+
+@pytest.fixture(scope="session", autouse=True)
+def schema(worker_id):
+    if worker_id == "gw0":  # it gets the first test, which makes no request
+        open("schema.sql").close()
+        note("loaded")
+    while not (os.path.exists("events.log") and "loaded" in open("events.log").read()):
+        time.sleep(0.05)
+"""
+
+
+@pytest.mark.parametrize(
+    ("set_up", "edited", "workers"),
+    [
+        (IN_MAIN_PROCESS.format("open('schema.sql').close()"), "schema.sql", "-n1"),
+        (IN_MAIN_PROCESS.format("__import__('seed')"), "seed.py", "-n1"),
+        (IN_OTHER_WORKER, "schema.sql", "-n2"),
+    ],
+    ids=["file of the main process", "module of the main process", "fixture of another worker"],
+)
+def test_an_edit_that_one_process_uses_affects_the_tests_of_the_others(kitchen, set_up, edited, workers):
+    (kitchen.directory / "conftest.py").write_text(CONFTEST + set_up)
+    (kitchen.directory / edited).write_text("print('old')")
+    pull_request(kitchen, (edited, "old", "new"), ("test_kitchen.py", SERVE, f"def test_idle(): ...\n{SERVE}"))
+    outcome = kitchen.run(CHANGED, workers, "-k", "idle or serve")
+    assert (outcome.exit_status, outcome.examined) == (1, {"POST /pots/<int:key>/serve"})
 
 
 def test_ctrl_c_tears_down_the_fixtures_of_the_second_pass_and_leaves_no_process(kitchen, listener):

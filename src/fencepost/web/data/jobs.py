@@ -127,6 +127,22 @@ class ResultsOfTest:
 
 
 @dataclass(frozen=True)
+class Sightings:
+    """Reports the uses of edits that outlast a test. The reply has those of all processes.
+
+    What one process does with an edit may reach the tests of another, as when it loads a schema for all workers.
+    """
+
+    reason_for_all: str = ""
+    """Why any request is affected, or empty."""
+    fixtures: Mapping[str, str] = field(default_factory=dict)
+    """An edit that affects a fixture, by the name of the fixture."""
+
+    def joined(self, later: "Sightings") -> "Sightings":
+        return Sightings(self.reason_for_all or later.reason_for_all, {**later.fixtures, **self.fixtures})
+
+
+@dataclass(frozen=True)
 class OfferReader:
     """Offers a request that may show harm in any job; see ``scenarios/readers.py``. Its checkpoint is attached."""
 

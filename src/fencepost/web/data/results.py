@@ -144,7 +144,9 @@ class Edits:
     is_idle: bool = False
     """Whether the tests have run untraced, because no request could be affected."""
     units: list[TracedUnit] = field(default_factory=list)
-    """The units of all tests in their order, if the run has two passes."""
+    """The units of all tests in their order."""
+    later_failures: dict[str, str] = field(default_factory=dict)
+    """What has gone wrong in the passes after the first one, by test and in that order."""
     links: dict[tuple[str, str], str] = field(default_factory=dict)
     """An edit that affects a request, by its test and its endpoint."""
     reasons_for_all: set[str] = field(default_factory=set)
@@ -155,9 +157,18 @@ class Edits:
         """Whether requests were left out. The run then says nothing about the suite as a whole."""
         return self.is_idle or bool(self.unaffected)
 
+    @property
+    def affected_writers(self) -> list[TracedUnit]:
+        """The units that must be examined. A reason for all also applies to the earlier ones that were only traced."""
+        writers = [unit for unit in self.units if unit.writes]
+        return [unit for unit in writers if unit.is_affected or (self.reasons_for_all and not unit.is_recorded)]
+
     def add(self, other: "Edits") -> None:
         self.is_idle |= other.is_idle
         self.units += other.units
+        self.later_failures |= {
+            test: why for test, why in other.later_failures.items() if test not in self.later_failures
+        }
         self.unaffected_writes |= other.unaffected_writes
         self.functions |= other.functions
         self.reached |= other.reached

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.base.text import one_line
+from fencepost.base.text import one_line, shorten
 from fencepost.races.values import error_text
 from fencepost.web.data.channel import Channel
-from fencepost.web.data.jobs import Await, Goal, ResultsOfTest
+from fencepost.web.data.jobs import Await, Goal, ResultsOfTest, Sightings
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import ineffective_settings
-from fencepost.web.data.results import Results
+from fencepost.web.data.results import Edits, Results
 from fencepost.web.recording.candidates import offer_readers, submit_new
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.invariants import invariants_for
@@ -26,6 +26,7 @@ from fencepost.web.replay.invariants import Invariants
 
 SILENT_WAIT_S = 60
 """The timeout of one wait for room in the backlog. Any value will do, since the wait is repeated."""
+MAX_QUOTE_WIDTH = 200
 
 
 class RecordingHooks:
@@ -42,8 +43,9 @@ class RecordingHooks:
         self._have_tests_begun = False
         self._may_fail: Collection[str] | None = None
         """In a second pass, the tests that have not passed in the first one."""
-        self._has_diverged = False
-        """Whether the latest test has failed although it has passed in the first pass."""
+        self._divergence = ""
+        """How the latest attempt at a test has failed, if the test has passed in the first pass."""
+        self._pid = posix.getpid()
         self._invariants: dict[Path, Invariants] = {}
         """The invariants that apply, by the file of a test."""
         self._wait_for_room = wait_for_room or self._wait_in_silence
@@ -52,8 +54,6 @@ class RecordingHooks:
             functions=options.functions,
             follow=watch.following if watch else contextlib.nullcontext,
         )
-        if watch is not None and not options.has_one_pass:
-            self._recorder.only_traces = not (watch.is_idle or watch.affects_all())
         self._recorder.is_between_tests = True
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
@@ -61,6 +61,8 @@ class RecordingHooks:
             self._service = self._resources.enter_context(contextlib.closing(Channel.connect(path)))
             if self._needs_hooks:
                 self._resources.enter_context(self._recorder.installed())
+        if watch is not None:
+            watch.announce_to(self._announce)
 
     def close(self) -> None:
         self._service = None
@@ -71,18 +73,42 @@ class RecordingHooks:
         """Whether the requests are only traced, so that a second pass must record those that are affected."""
         return self._recorder.only_traces
 
-    def record_at_once(self) -> None:
-        self._recorder.only_traces = False
+    @property
+    def may_have_two_passes(self) -> bool:
+        if self._watch is None or self._options.has_one_pass:
+            return False
+        return not (self._watch.is_idle or self._watch.affects_all())
 
-    def begin_second_pass(self, may_fail: Collection[str], reason_for_all: str) -> None:
-        """Record the tests in this fork, which was made before any had run."""
-        assert self._watch is not None  # only a narrowed run has two passes
-        self._watch.affect_all(reason_for_all)
+    def begin_first_pass(self) -> None:
+        """Only trace the requests. Call this once the later passes are sure to be possible."""
+        self._recorder.only_traces = True
+
+    def begin_second_pass(self, may_fail: Collection[str]) -> None:
+        """Record the tests in this fork, which was made before the first pass began."""
+        self._pid = posix.getpid()
         self._may_fail = may_fail
         self._service = Channel.connect(self._path)
         self._wait_for_room = self._wait_in_silence
         self._recorder.adopt_fork()
-        self.record_at_once()
+
+    def report_later_failure(self, test: str, text: str) -> None:
+        """Say what has gone wrong in a later pass. The verdict quotes that if a request stays unrecorded."""
+        edits = Edits(later_failures={test: shorten(one_line(text), MAX_QUOTE_WIDTH)})
+        self._tell(ResultsOfTest("", Results(edits=edits)))
+
+    @pytest.hookimpl(optionalhook=True, trylast=True)
+    def pytest_xdist_node_collection_finished(self) -> None:
+        """Announce what the main process has imported, which runs no test. The workers are about to begin."""
+        if self._watch is not None:
+            self._announce(self._watch.sightings())
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_make_collect_report(self) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+        report = yield
+        if self._may_fail is not None and report.failed:
+            error = report.longreprtext.strip().rpartition("\n")[2].removeprefix("E ").strip()
+            self.report_later_failure(report.nodeid, f"{report.nodeid} was not collected: {error}")
+        return report
 
     def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
         self._recorder.results.has_deselected_tests |= bool(items)
@@ -91,9 +117,9 @@ class RecordingHooks:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
         if not self._have_tests_begun and self._watch is not None and self._watch.affects_all():
-            self.record_at_once()  # a first pass would choose all tests
+            self._recorder.only_traces = False  # a first pass would choose all tests
         self._have_tests_begun = True
-        self._has_diverged = False
+        self._divergence = ""
         self._recorder.test = own_node_id(item)
         self._recorder.test_file = str(item.path)
         self._recorder.is_in_fixture = True
@@ -103,7 +129,9 @@ class RecordingHooks:
         self._recorder.is_between_tests = False
         result = yield
         self._recorder.is_between_tests = True
-        if self._service is None or self._has_diverged:
+        if self._divergence:
+            self.report_later_failure(self._recorder.test, f"{self._recorder.test} has failed with {self._divergence}")
+        if self._service is None or self._divergence:
             self._recorder.take().close()
             self._recorder.results = Results()
             if self._watch is not None:
@@ -125,10 +153,14 @@ class RecordingHooks:
             self._recorder.is_in_fixture = True
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    def pytest_runtest_makereport(
+        self, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
+        if report.when == "setup":  # a plugin may try the test again, and only the last attempt counts
+            self._divergence = ""
         if self._may_fail is not None and report.failed and one_line(report.nodeid) not in self._may_fail:
-            self._has_diverged = True
+            self._divergence = self._divergence or _describe_failure(call, report)
         return report
 
     def pytest_sessionfinish(self) -> None:
@@ -136,7 +168,10 @@ class RecordingHooks:
 
     def _hand_over(self, item: pytest.Item, service: Channel) -> None:
         recorder = self._recorder
-        unaffected = self._watch.end_test(item, recorder.test, recorder.results) if self._watch else set()
+        unaffected = set()
+        if self._watch is not None:
+            self._watch.learn(service.ask(self._watch.sightings()))
+            unaffected = self._watch.end_test(item, recorder.test, recorder.results)
         with contextlib.closing(recorder.take()) as kept:
             offer_readers(kept.readers, service)
             refusals = [each.as_partner() if each.trace in unaffected else each for each in kept.refusals]
@@ -148,7 +183,7 @@ class RecordingHooks:
         for unit in units:
             if unit.can_be_replayed and not unit.is_affected:
                 edits.unaffected_writes |= unit.writes
-        if self.is_first_pass or self._may_fail is not None:
+        if self._watch is not None:
             edits.units = units
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
@@ -178,7 +213,21 @@ class RecordingHooks:
             pass
 
     def _give_up(self, failure: str) -> None:
-        """Stop submitting, and report why. That takes a new channel: the old one may be in the middle of a message."""
+        """Stop submitting, and report why."""
         self._service = None
+        self._tell(ResultsOfTest("", Results(failures=[failure])))
+
+    def _announce(self, sightings: Sightings) -> None:
+        if posix.getpid() == self._pid:  # a replay inherits the watch
+            self._tell(sightings)
+
+    def _tell(self, message: object) -> None:
+        """Send a message on a new channel, since the usual one may be in the middle of another."""
         with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
-            service.ask(ResultsOfTest("", Results(failures=[failure])))
+            service.ask(message)
+
+
+def _describe_failure(call: pytest.CallInfo[None], report: pytest.TestReport) -> str:
+    if call.excinfo is None:  # as for a strict `xfail` that passes
+        return report.longreprtext or "no message"
+    return error_text(call.excinfo.value).removeprefix("Failed: ")

@@ -45,7 +45,7 @@ def _register_main_process(config: pytest.Config, options: Options, resources: c
     config.pluginmanager.register(reporting, REPORTING_PLUGIN)
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
     recording = RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
-    if recording.is_first_pass:
+    if recording.may_have_two_passes:
         reporting.second_pass = SecondPass(config, path, recording, options.max_pairs)
         resources.callback(reporting.second_pass.close)
         config.pluginmanager.register(reporting.second_pass, PLUGIN_NAME)

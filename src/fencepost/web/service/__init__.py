@@ -9,6 +9,7 @@ to the ``Coordinator``. That class holds the only lock for a queue, and for thre
 - ``fixes.py`` adds the jobs that try a fix, once all other jobs have ended.
 
 ``reruns.py`` foresees which tests the first two will need, so that a narrowed run records no others.
+``accounting.py`` checks that such a run has examined each affected request that writes.
 
 Terms
 -----

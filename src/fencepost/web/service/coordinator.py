@@ -28,11 +28,13 @@ from fencepost.web.data.jobs import (
     Job,
     JobState,
     ResultsOfTest,
+    Sightings,
     unique_features,
 )
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import RecordedUnit
-from fencepost.web.data.results import Results
+from fencepost.web.data.results import Edits, Results
+from fencepost.web.service.accounting import report_unrecorded, report_unsubmitted
 from fencepost.web.service.backlog import Backlog, OpenJob
 from fencepost.web.service.callers import leave_to_callers
 from fencepost.web.service.fixes import FixSearch
@@ -60,6 +62,9 @@ class Coordinator:
         self._fixes = FixSearch()
         self._recorded: defaultdict[str, Results] = defaultdict(Results)
         """What the test processes have reported by themselves, by test."""
+        self._first_pass = Edits()
+        """What they have reported before any test has run again."""
+        self._sightings = Sightings()
         self._pressure = Pressure.NONE
         self._demand = Demand()
         self._wait_budget = _WaitBudget(options.max_time_s)
@@ -73,7 +78,15 @@ class Coordinator:
         with self._changed:
             if message.is_rerun:
                 self._recorded[message.test] = Results()
+            else:
+                self._first_pass.add(message.results.edits)
             self._recorded[message.test].add(message.results)
+
+    def add_sightings(self, sightings: Sightings) -> Sightings:
+        """Return those of all processes."""
+        with self._changed:
+            self._sightings = self._sightings.joined(sightings)
+            return self._sightings
 
     def is_wanted(self, question: IsWanted) -> bool:
         with self._changed:
@@ -173,6 +186,9 @@ class Coordinator:
                 results.add(of_test)
             for part in (self._backlog, self._pairs, self._reviews, self._fixes):
                 part.report_to(results)
+            report_unrecorded(self._first_pass.affected_writers, results, have_tests_ended=self._have_tests_ended)
+            if self._have_tests_ended:
+                report_unsubmitted(results, self._backlog.deduplicator)
             results.is_out_of_time = bool(results.unfinished) and self._wait_budget.has_run_out
             results.wanted_memory_bytes = self._demand.budget_above(self._options.max_memory_bytes)
             results.findings = [lowered_if_made_on_demand(each, results.uses_of_gets) for each in results.findings]

@@ -36,6 +36,7 @@ from fencepost.web.data.jobs import (
     OfferRefusal,
     ResultsOfTest,
     Review,
+    Sightings,
     TestsEnded,
 )
 from fencepost.web.data.obstacles import InternalFailure, NotExamined, UnsupportedStack
@@ -92,6 +93,18 @@ class Service:
                 return self._coordinator.is_wanted(message)
             case IsKnown():
                 return self._coordinator.is_known(message.features)
+            case Sightings():
+                return self._coordinator.add_sightings(message)
+            case Await():
+                return self._coordinator.wait(message)
+            case Collect():
+                return self._coordinator.results()
+        self._take_over(message, checkpoints)
+        return None
+
+    def _take_over(self, message: object, checkpoints: list[Channel]) -> None:
+        """Handle a message that is no question."""
+        match message:
             case Job():
                 self._meter.add(*message.requests, *message.followers)
                 self._coordinator.add(message, checkpoints)
@@ -105,11 +118,6 @@ class Service:
                 self._coordinator.add_results(message)
             case TestsEnded():
                 self._coordinator.note_end_of_tests()
-            case Await():
-                return self._coordinator.wait(message)
-            case Collect():
-                return self._coordinator.results()
-        return None
 
     def _watch_memory(self) -> None:
         def measure() -> Measurement:

@@ -8,12 +8,30 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 import pytest
 
 from fencepost.base.declarations import is_invariant
 from fencepost.base.unittest_private import set_up_class
 from fencepost.races.values import error_text
+
+
+class UnseenResult(unittest.TestResult):
+    """The result of a later pass. Django reports nothing of it, so it keeps the latest error for Fencepost's report."""
+
+    latest_error = "a failure"
+
+    def addError(self, test: unittest.TestCase, err: Any) -> None:  # noqa: N802 - unittest's name
+        super().addError(test, err)
+        self.latest_error = error_text(err[1])
+
+    def addFailure(self, test: unittest.TestCase, err: Any) -> None:  # noqa: N802 - unittest's name
+        self.addError(test, err)
+
+    def addSubTest(self, _test: unittest.TestCase, subtest: unittest.TestCase, err: Any) -> None:  # noqa: N802 - unittest's name
+        if err is not None:
+            self.addError(subtest, err)
 
 
 @dataclass(frozen=True)
@@ -42,7 +60,8 @@ class SuiteTest:
         expected_failures = len(self.result.expectedFailures)
         yield
         if self._count_failures() > failures:
-            pytest.fail("see Django's report above", pytrace=False)
+            message = self.result.latest_error if isinstance(self.result, UnseenResult) else "see Django's report above"
+            pytest.fail(message, pytrace=False)
         if len(self.result.skipped) > skips:
             pytest.skip(str(self.result.skipped[-1][1]))
         if len(self.result.expectedFailures) > expected_failures:

@@ -19,10 +19,10 @@ from fencepost.base.pytest_private import check_for_regression_tests
 from fencepost.base.unittest_private import check_for_suites, run_suite
 from fencepost.web.plugin.configuration import COMMAND
 from fencepost.web.plugin.django_runner.command import DEFAULT_PATTERN, ManageCommand
-from fencepost.web.plugin.django_runner.items import Nodes, SuiteTest, label_of
+from fencepost.web.plugin.django_runner.items import Nodes, SuiteTest, UnseenResult, label_of
 from fencepost.web.plugin.django_runner.regression import RegressionSuite
 from fencepost.web.plugin.reporting import ReportingHooks
-from fencepost.web.plugin.second_pass import PLUGIN_NAME, REPORTING_PLUGIN, SecondPass, silence_reports
+from fencepost.web.plugin.second_pass import PLUGIN_NAME, REPORTING_PLUGIN, SecondPass
 
 _ENVIRONMENT = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": None, "PYTEST_PLUGINS": None}
 _UNUSED_PLUGINS = "cacheprovider faulthandler logging threadexception unittest unraisableexception warnings"
@@ -161,17 +161,15 @@ class HostSession:
         cases = list(iter_test_cases([suite]))
         may_flush = any(isinstance(each, TransactionTestCase) and not isinstance(each, TestCase) for each in cases)
         if may_flush and not all(each.vendor == "sqlite" and each.is_in_memory_db() for each in connections.all()):
-            second_pass.recording.record_at_once()  # a flush removes the rows of the migrations for good
-            return
+            return  # a flush removes the rows of the migrations for good, so there is only one pass
         connections.close_all()  # a fork must not share them; one to a database in memory stays open
         second_pass.prepare(lambda includes: self._run_again(cases, includes))
 
     def _run_again(self, cases: list[unittest.TestCase], includes: Callable[[str], bool]) -> None:
         """Run some of the tests in a fork, with a result that nobody sees."""
         self._pid = os.getpid()
-        silence_reports(self._session.config)
         suite = unittest.TestSuite()
-        result = unittest.TestResult()
+        result = UnseenResult()
         suite.addTests([case for case in cases if includes(self._nodes.item(SuiteTest(case, suite, result)).nodeid)])
         suite.run(result)
 

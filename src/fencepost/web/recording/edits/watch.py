@@ -2,6 +2,9 @@
 
 Each unit counts by itself. But affected code that runs outside of any request, such as the factory of an application,
 may leave a callback behind. So it affects all later units of its test.
+
+What outlasts a test may also reach other processes, such as the workers of pytest-xdist. So the watch announces its
+``Sightings`` before the edit takes effect, and learns those of the others before it judges a test.
 """
 
 import contextlib
@@ -9,7 +12,7 @@ import inspect
 import os
 import sys
 import traceback
-from collections.abc import Generator, Hashable, Iterator, Sequence
+from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from itertools import takewhile
 from pathlib import Path, PurePath
@@ -21,6 +24,7 @@ import pytest
 
 from fencepost.base.patching.builtins import audit_hook
 from fencepost.findings.paths import relative_path
+from fencepost.web.data.jobs import Sightings
 from fencepost.web.data.project import is_library_file, is_project_frame, is_test_file
 from fencepost.web.data.results import Results
 from fencepost.web.recording.edits.files import is_mentioned, is_path_of
@@ -41,8 +45,10 @@ class Watch:
         """Whether no request can be affected, whatever the tests do."""
         self._root = root
         self._impact = impact
-        self._reason_for_all = impact.reason_for_all
-        self._fixtures = dict(impact.fixtures)
+        self._sightings = Sightings(impact.reason_for_all, impact.fixtures)
+        self._announce: Callable[[Sightings], object] = lambda _: None
+        self._shared_fixtures: list[str] = []
+        """The fixtures that are being set up, and will outlive their test."""
         self._marked_files = {each.file for each in impact.code}
         self._files = self._marked_files | impact.reasons_on_import.keys()
         self._stems = {module_of(file).name for file in self._files}
@@ -61,11 +67,21 @@ class Watch:
 
     def affects_all(self) -> bool:
         """Return whether it is known by now that any request is affected."""
-        self._check_imports()
-        return bool(self._reason_for_all)
+        return bool(self.sightings().reason_for_all)
 
-    def affect_all(self, reason: str) -> None:
-        self._reason_for_all = self._reason_for_all or reason
+    def sightings(self) -> Sightings:
+        self._check_imports()
+        return self._sightings
+
+    def announce_to(self, announce: Callable[[Sightings], object]) -> None:
+        """Call a function with the sightings whenever they exceed what the source shows, in any thread."""
+        self._announce = announce
+        if self.sightings() != Sightings(self._impact.reason_for_all, self._impact.fixtures):
+            announce(self._sightings)
+
+    def learn(self, sightings: Sightings) -> None:
+        """Take note of what other processes have seen."""
+        self._sightings = self._sightings.joined(sightings)
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -97,14 +113,14 @@ class Watch:
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
         """Note a fixture that enters affected code and outlives its test, since it affects later tests, too."""
-        earlier = self._left_behind
-        self._left_behind = {}
+        if not request.fixturename or request.scope == "function":
+            return (yield)
+        self._shared_fixtures.append(request.fixturename)
         try:
             return (yield)
         finally:
-            if self._left_behind and request.fixturename and request.scope != "function":
-                self._fixtures.setdefault(request.fixturename, next(iter(self._left_behind)).edit)
-            self._left_behind = earlier | self._left_behind
+            self._shared_fixtures.pop()
+            self._check_imports()
 
     @contextlib.contextmanager
     def following(self, trace: RequestTrace) -> Iterator[None]:
@@ -126,10 +142,10 @@ class Watch:
         if is_starting and mark.may_run_on_import:
             return
         if all(trace.discovered for trace in running):
-            self._left_behind[mark] = None
-        if is_starting and not self._reason_for_all:
+            self._leave_behind(mark)
+        if is_starting and not self._sightings.reason_for_all:
             link = "" if mark.place == mark.edit else f"can be reached from {mark.place}, which "
-            self._reason_for_all = f"{mark.edit} has changed, and {link}is called on start-up by {_line_of_module()}"
+            self._affect_all(f"{mark.edit} has changed, and {link}is called on start-up by {_line_of_module()}")
 
     def note_model(self, model: type, edit: str) -> None:
         """Take note of an affected class, which may have a table."""
@@ -137,7 +153,7 @@ class Watch:
 
     def end_test(self, item: pytest.Item, test: str, results: Results) -> set[RequestTrace]:
         """Return the units of a test that no edit affects, and take their endpoints out of its results."""
-        self._check_imports()
+        reason_for_all = self.sightings().reason_for_all
         marks = self._marks
         edit_of_test = self._edit_of_test(item)
         has_marks = bool(self._left_behind) or any(marks.values())
@@ -163,8 +179,8 @@ class Watch:
             else:
                 unaffected.add(trace)
                 self._arrangements.update(filter(None, [arrangement]))
-        if self._reason_for_all:
-            edits.reasons_for_all.add(self._reason_for_all)
+        if reason_for_all:
+            edits.reasons_for_all.add(reason_for_all)
             return set()
 
         affected = {trace.ended_as for trace in marks.keys() - unaffected}
@@ -178,6 +194,20 @@ class Watch:
                 edits.unaffected.add(str(trace.ended_as))
                 results.excluded_writes |= trace.writes  # it may hold a lock for a function whose test has changed
         return unaffected
+
+    def _affect_all(self, reason: str) -> None:
+        self._note(Sightings(reason))
+
+    def _leave_behind(self, mark: Mark) -> None:
+        self._left_behind[mark] = None
+        if self._shared_fixtures:
+            self._note(Sightings(fixtures=dict.fromkeys(self._shared_fixtures, mark.edit)))
+
+    def _note(self, sightings: Sightings) -> None:
+        joined = self._sightings.joined(sightings)
+        if joined != self._sightings:
+            self._sightings = joined
+            self._announce(joined)
 
     def _marking_loader(self, loader: object) -> MarkingLoader | None:
         if type(loader) is not SourceFileLoader:
@@ -196,7 +226,7 @@ class Watch:
             if origin.startswith(str(self._root)) and not is_library_file(origin) and os.path.isfile(origin):
                 for file in sorted(self._impact.files):
                     if is_mentioned(file, Path(origin).read_bytes()):
-                        self.affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
+                        self._affect_all(f"{file} has changed, and {relative_path(origin)} may have read it on import")
 
     def _note_opened_file(self, _event: str, arguments: tuple[Any, ...]) -> None:
         """A file that a test opens affects that test. One that the application opens may be cached for any request."""
@@ -206,8 +236,8 @@ class Watch:
             if Path(path).resolve().parent.name != (self._root / file).resolve().parent.name:  # it may be installed
                 continue
             if self._running or not self._have_tests_begun or _is_importing() or _is_called_by_application():
-                self.affect_all(f"{file} has changed, and the tests have opened it")
-            self._left_behind[Mark(file, file, is_for_requests=False)] = None
+                self._affect_all(f"{file} has changed, and the tests have opened it")
+            self._leave_behind(Mark(file, file, is_for_requests=False))
 
     def _note_template(self, name: str) -> None:
         for file, edit in self._impact.templates.items():
@@ -227,7 +257,7 @@ class Watch:
         file = path.relative_to(self._root).as_posix()
         places = [file, *(f"{file}::{node.name.partition('[')[0]}" for node in item.listchain())]
         places += [f"{base.__name__}.{item.originalname}" for base in getattr(item.cls, "__mro__", ())]
-        edits = [*map(self._impact.tests.get, places), *map(self._fixtures.get, item.fixturenames)]
+        edits = [*map(self._impact.tests.get, places), *map(self._sightings.fixtures.get, item.fixturenames)]
         return next(filter(None, edits), "")
 
     def _check_imports(self) -> None:
@@ -246,7 +276,7 @@ class Watch:
                 reason = self._impact.reasons_on_import.get(file, "")
                 if not reason and not inspect.getattr_static(module, MARKS, None):
                     reason = f"an edit affects {file}, whose calls cannot be watched in {origin}"
-                self.affect_all(reason)
+                self._affect_all(reason)
 
     def _files_of(self, module: str, origin: Path) -> list[str]:
         """Return the affected files of which a module may be the original or an installed copy."""
