@@ -27,7 +27,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 from posix import _exit, kill, waitpid  # tests may replace those of `os`
-from typing import NoReturn
+from typing import Any, NoReturn
 
 import pytest
 
@@ -221,7 +221,7 @@ def _stop_coverage() -> None:
     """Keep coverage.py from measuring. It writes at each switch of the context, and a new process first erases."""
     for name in _COVERAGE_VARIABLES:
         os.environ.pop(name, None)
-    coverage = getattr(sys.modules.get("coverage"), "Coverage", None)
+    coverage: Any = getattr(sys.modules.get("coverage"), "Coverage", None)
     if not hasattr(coverage, "current"):  # the project may have a module of that name
         return
     while (measurement := coverage.current()) is not None:
