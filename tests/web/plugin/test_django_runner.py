@@ -51,6 +51,18 @@ def test_an_edit_to_a_model_is_followed_although_django_imports_it_first(desk):
 
 
 @pytest.mark.slow
+def test_a_failure_that_only_a_later_pass_has_is_quoted(desk):
+    (desk.directory / ".gitignore").write_text("__pycache__\nhas_run\n")
+    once = '__import__("os").mkdir("has_run")\n        Card.objects.get().reset()'
+    desk.edit([("desk/tests.py", "Card.objects.get().reset()", once)])
+    commit_all(desk.directory)
+    desk.edit([("desk/models.py", "visits=0", "visits=1 - 1")])
+    outcome = manage(desk, f"{RUNNER} desk.tests.Visits --site north --fencepost-changed HEAD --fencepost-pairs 0")
+    assert outcome.exit_status == 2
+    assert "test_visit has failed with FileExistsError" in outcome.report["errors"][0]
+
+
+@pytest.mark.slow
 def test_a_race_goes_from_red_to_green_within_all_that_the_runner_sets_up(desk):
     options = f"{RUNNER} --site north --parallel 2"
     found = manage(desk, f"{options} --fencepost-pairs 0")
