@@ -30,6 +30,8 @@ class SourceEdit:
     """What may go wrong where no retest looks."""
     milder: "SourceEdit | None" = None
     """What to try in its place if it causes a deadlock."""
+    locks_in_turn: str = ""
+    """The table of which it makes a loop lock one row after another, however many rounds the tests have."""
 
 
 @dataclass(frozen=True)
@@ -70,6 +72,10 @@ class UniqueConstraint:
 
 Edit = SourceEdit | UniqueConstraint
 Remedy = tuple[Edit, ...]
+
+
+def advice_on_order(table: str) -> str:
+    return f"lock the rows of {table} in the order of their keys, to avoid a deadlock"
 
 
 def with_milder_locks(remedy: Remedy) -> Remedy:
