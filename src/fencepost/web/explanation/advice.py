@@ -9,7 +9,7 @@ from fencepost.findings.paths import short_path
 from fencepost.findings.remedies import Circumstances, in_terms_of, remedy_for
 from fencepost.races.statements import Statement
 from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
-from fencepost.web.data.edits import SourceEdit, UniqueConstraint
+from fencepost.web.data.edits import SourceEdit, UniqueConstraint, advice_on_order
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.recordings import OrmName
@@ -97,7 +97,7 @@ def _describe_lock(lock: TriedLock, window: ReadWindow, orm: OrmName) -> str:
     edits = [edit for edit in lock.edits if isinstance(edit, SourceEdit)]
     steps = "; ".join(f"at {short_path(edit.site.path)}:{edit.site.line}, {edit.instruction}" for edit in edits)
     read, alone = window.read, window.alone
-    advice = f"{steps}; {_PASSED}{_proviso_for_order(footprint_of(alone), lock.footprint)}"
+    advice = f"{steps}; {_PASSED}{_proviso_for_order(edits, footprint_of(alone), lock.footprint)}"
     if _is_in_transaction(read, alone) and read.committed >= window.act.index:
         return advice
     advice += in_terms_of(_LAYERS[orm], "{and_defer}", _with_new_transaction(alone, orm))
@@ -106,10 +106,10 @@ def _describe_lock(lock: TriedLock, window: ReadWindow, orm: OrmName) -> str:
     return advice + _proviso_for_batch(stack[: max(depths, default=0)])  # a loop further out is not in the transaction
 
 
-def _proviso_for_order(before: Footprint, after: Footprint) -> str:
+def _proviso_for_order(edits: list[SourceEdit], before: Footprint, after: Footprint) -> str:
     """Return a clause on the order of the locks, if the new one may deadlock with other requests."""
-    if after.locked_in_turn:
-        return f"; lock the rows of {min(after.locked_in_turn)} in the order of their keys, to avoid a deadlock"
+    if tables := after.locked_in_turn | {edit.locks_in_turn for edit in edits if edit.locks_in_turn}:
+        return f"; {advice_on_order(listed(sorted(tables)))}"
     reversals = [order for order in after.lock_orders - before.lock_orders if order[::-1] in before.lock_orders]
     return f"; lock {' before '.join(min(reversals))} everywhere, to avoid a deadlock" if reversals else ""
 

@@ -3,7 +3,7 @@
 import ast
 import sys
 from collections.abc import Iterator
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from pathlib import Path
 from typing import Self
 
@@ -56,6 +56,10 @@ class Function:
 
     def nodes_at(self, line: int) -> list[ast.expr]:
         return [node for node in self._parents if isinstance(node, ast.expr) and spans(node, line)]
+
+    def names_at(self, line: int | None) -> list[ast.expr]:
+        """Return the variables and attributes in a line. Whatever it calls is among them."""
+        return [node for node in self.nodes_at(line or 0) if isinstance(node, ast.Name | ast.Attribute)]
 
     def ancestors(self, node: ast.AST) -> Iterator[ast.AST]:
         while node in self._parents:
@@ -110,6 +114,23 @@ class Function:
                 loops.append(node)
             if isinstance(node, ast.While | _Comprehension) and spans(node, line):
                 loops.append(node)
+        return loops
+
+    def loops_repeating(self, node: ast.AST) -> list[ast.stmt | ast.expr]:
+        """Return the loops that may evaluate a node more than once, including comprehensions and calls of ``map``."""
+        path = [node, *self.ancestors(node)]
+        loops: list[ast.stmt | ast.expr] = []
+        for inner, outer in pairwise(path):
+            match outer:
+                case ast.For() | ast.AsyncFor() if inner in outer.body:
+                    loops.append(outer)
+                case ast.While() if inner not in outer.orelse:
+                    loops.append(outer)
+                case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
+                    if outer.generators[0].iter not in path:
+                        loops.append(outer)
+                case ast.Call(func=ast.Name(id="map"), args=[function, *_]) if inner is function:
+                    loops.append(outer)
         return loops
 
     @property

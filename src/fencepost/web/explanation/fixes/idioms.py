@@ -3,7 +3,7 @@
 import ast
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import takewhile
 
@@ -11,11 +11,11 @@ from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.races.statements import Statement
 from fencepost.storage.sql.effects import ControlVerb
 from fencepost.web.adapters.orms.variables import Namespace, Variable
-from fencepost.web.data.edits import Remedy, SourceEdit, Splice
+from fencepost.web.data.edits import Remedy, SourceEdit, Splice, advice_on_order
 from fencepost.web.execution.call_sites import application_sites
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.explanation.fixes.functions import Function, abbreviated, call_of, spans
-from fencepost.web.explanation.places import SoloStep
+from fencepost.web.explanation.places import ReadWindow, SoloStep
 from fencepost.web.replay.messages import Effect
 
 _JOIN = re.compile(r"\bJOIN\b")
@@ -60,6 +60,26 @@ class Idioms(ABC):
         caveats = (*lock.caveats, "only PostgreSQL has this mode of a lock")
         milder = replace(lock, instruction=self.milder(lock.instruction), splices=splices, caveats=caveats)
         return replace(lock, milder=milder)
+
+    def with_order(self, edit: SourceEdit, nodes: Sequence[ast.AST], window: ReadWindow, table: str) -> SourceEdit:
+        """Return the edit for a lock at one of these nodes, and mark it if a loop repeats that within one transaction.
+
+        A trial cannot show that if its test has one item::
+
+            shelves = [Shelf.objects.select_for_update().get(pk=key) for key in keys]  # [1, 2] against [2, 1]
+        """
+        function = self.function
+        read = window.read
+        commit = next((each.request.stack for each in self.alone.statements if each.ended == read.committed), ())
+        gets_transaction = bool(self.transaction(SoloStep.of(read), window.act))
+        is_repeated = _outlasts_round(function, nodes, () if gets_transaction else commit)
+        sites = reversed(application_sites(read.request.stack))
+        for site in takewhile(lambda site: function.line_in((site,)) is None, sites):
+            if caller := Function.at(site):
+                is_repeated |= _outlasts_round(caller, caller.names_at(site.line), commit)
+        if not is_repeated:
+            return edit
+        return replace(edit, locks_in_turn=table, caveats=(*edit.caveats, advice_on_order(table)))
 
     def _loops_with_effects(self) -> Iterator[ast.stmt | ast.expr]:
         """Yield the function's loops that send mails, enqueue tasks or call services, and its calls of such loops.
@@ -262,6 +282,13 @@ class SqlAlchemyIdioms(Idioms):
         between = [each for each in self.alone.statements if start <= each.began < end]
         stacks = [each.request.stack for each in between if each.effects.has(ControlVerb.COMMIT)]
         return [self.function.statement_at(self.function.line_in(stack)) for stack in stacks]
+
+
+def _outlasts_round(function: Function, nodes: Sequence[ast.AST], commit: CallStack) -> bool:
+    """Return whether a loop around a node does not include the commit, so that the locks of its rounds add up."""
+    line = function.line_in(commit)
+    loops = [loop for node in nodes for loop in function.loops_repeating(node)]
+    return any(line is None or not spans(loop, line) for loop in loops)
 
 
 def _is_in_loop(site: CallSite) -> bool:

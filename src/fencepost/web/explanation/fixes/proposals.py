@@ -119,7 +119,7 @@ def _locks(idioms: Idioms, window: ReadWindow, candidates: Sequence[Lock], varia
     if transaction is None:
         return
     if transaction and is_lock(read) and not read.has_found_nothing:
-        yield transaction
+        yield _holding_lock(idioms, transaction, window)
     updated = {region.name for each in window.alone.statements for region in each.effects.updates}
     remedies = [remedy for lock in candidates for remedy in _locks_on(idioms, lock.window, variables, lock.table)]
     yield from remedies
@@ -133,6 +133,16 @@ def _locks(idioms: Idioms, window: ReadWindow, candidates: Sequence[Lock], varia
             ]
             if remedies and locks and later.effects.tables & updated:
                 yield remedies[0] + locks[0]
+
+
+def _holding_lock(idioms: Idioms, transaction: Remedy, window: ReadWindow) -> Remedy:
+    """Return a transaction that keeps the lock of a read for longer. A loop may have released it after each round."""
+    *others, last = transaction
+    tables = [region.name for region in window.read.effects.locks]
+    if not tables or not isinstance(last, SourceEdit):
+        return transaction
+    nodes = idioms.function.names_at(idioms.function.line_in(window.read.request.stack))
+    return (*others, idioms.with_order(last, nodes, window, min(tables)))
 
 
 def _locks_on(idioms: Idioms, window: ReadWindow, variables: Variables, table: str) -> Iterator[Remedy]:
@@ -156,8 +166,10 @@ def _locking_reads(idioms: Idioms, window: ReadWindow, variables: Variables, tab
     transaction = idioms.transaction(SoloStep.of(read), window.act)
     if line is not None and transaction is not None:
         scope = variables.get(line, Namespace([], {}))
-        edits = (idioms.locking_read(node, read, scope) for node in function.nodes_at(line))
-        yield from ((*transaction, idioms.with_fallback(edit)) for edit in edits if edit)
+        for node in function.nodes_at(line):
+            if edit := idioms.locking_read(node, read, scope):
+                lock = idioms.with_order(edit, [node], replace(window, read=read), table)
+                yield (*transaction, idioms.with_fallback(lock))
 
 
 def _instance_locks(
@@ -176,7 +188,8 @@ def _instance_locks(
             is_replaced = any(f"{variable.name}.".startswith(f"{target}.") for target in replaced)
             if variable.table == table and variable.name not in seen and not is_replaced:
                 seen.add(variable.name)
-                yield _instance_lock(idioms, statement, variable, reloads=reloads)
+                lock = _instance_lock(idioms, statement, variable, reloads=reloads)
+                yield idioms.with_order(lock, [statement], window, table)
         if statement is acting or not reloads:  # after the read, only a reload can help
             return
 
