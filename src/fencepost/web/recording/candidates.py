@@ -86,19 +86,26 @@ def features_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
 def path_of(endpoint: str, intent: Intent, trace: RequestTrace) -> Hashable:
     """Return the feature that a request must share with another one in order to stand in for it.
 
-    One that does more may hide a bug: its coupon or its lock, say, may stop the race for the last seat.
+    One that does more may hide a bug: its coupon or its lock, say, may stop the race for the last seat. One that does
+    less may lack the bug: a single round of a loop that locks cannot deadlock.
     """
     if intent is Intent.READ:  # what writes then is mostly a middleware, and the same at every endpoint
-        return frozenset(trace.writes), frozenset(trace.locks)
+        return frozenset(trace.writes), trace.locking
     return endpoint, trace.path
 
 
 def _lines_of(recording: RecordedUnit, trace: RequestTrace) -> Features:
-    """Return the lines with which a request reads and writes its tables, and its endpoint with those that it writes."""
+    """Return the lines with which a request reads and writes its tables, and its endpoint with those that it writes.
+
+    A line that locks repeatedly counts once more, since the pool needs such a request for the order of its locks.
+    """
+    loops: Features = frozenset((recording.endpoint, "repeats", use.innermost) for use in trace.repeated_locks)
     if recording.is_discovered:  # it cannot stand in for another unit, since its callers may overrule its findings
-        return frozenset((recording.endpoint, use.innermost) for use in trace.writes)
-    lines = frozenset(use.innermost for use in trace.relevant_uses)
-    return lines if recording.intent is Intent.READ else lines | {(recording.endpoint, recording.written_tables)}
+        return loops | {(recording.endpoint, use.innermost) for use in trace.writes}
+    lines: Features = frozenset(use.innermost for use in trace.relevant_uses)
+    if recording.intent is Intent.READ:
+        return lines
+    return lines | loops | {(recording.endpoint, recording.written_tables)}
 
 
 def submit_new(

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import re
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
 from itertools import dropwhile
 
@@ -21,6 +22,7 @@ from fencepost.web.recording.snapshots import read_functions, take_snapshot
 _ASSIGNMENTS = re.compile(r"\s*UPDATE\b.*?(?=\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 _LOCK = re.compile(r"^\s*LOCK\b|\bFOR\s+(NO\s+)?(KEY\s+)?(UPDATE|SHARE)\b|\bPG_(TRY_)?ADVISORY_")
 """Finds a lock in SQL that is in upper case. A match within a string only makes one more request be examined."""
+_LOCKING_WRITES = (Verb.UPDATE, Verb.MERGE, Verb.DELETE)
 
 
 class RequestTrace:
@@ -57,8 +59,8 @@ class RequestTrace:
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
         self.has_own_writes = False
         """Whether it has written other than within another unit."""
-        self.locks: set[CallStack] = set()
-        """The lines with which it takes a lock in the database."""
+        self._locks: Counter[Use] = Counter()
+        """How often each line asks for a lock, or takes one by changing rows. An advisory lock has no table."""
         self._callers = {(site.path, site.function) for site in (request_stack() if callers is None else callers)}
         self._assignments: set[str] = set()
         self._unflushed: set[TableAccess] = set()
@@ -91,9 +93,19 @@ class RequestTrace:
         return {use for use in self._uses if use.table in written}
 
     @property
+    def repeated_locks(self) -> frozenset[Use]:
+        """The locks that it takes in several rounds of a loop. An order can deadlock only if it has two items."""
+        return frozenset(lock for lock, count in self._locks.items() if count > 1)
+
+    @property
+    def locking(self) -> Hashable:
+        """Which lines take a lock, and which of those do so more than once."""
+        return frozenset(self._locks), self.repeated_locks
+
+    @property
     def path(self) -> Hashable:
         """What tells its branch from another one of the same code: the relevant uses, assigned columns and locks."""
-        return frozenset(self.relevant_uses), frozenset(self._assignments), frozenset(self.locks)
+        return frozenset(self.relevant_uses), frozenset(self._assignments), self.locking
 
     @property
     def uses(self) -> frozenset[Use]:
@@ -123,8 +135,7 @@ class RequestTrace:
         accesses = self._accesses_of(statement)
         stack = request_stack()
         own_stack = tuple(dropwhile(lambda site: (site.path, site.function) in self._callers, reversed(stack)))[::-1]
-        if _has_lock(statement.sql) or statement.is_for_update():
-            self.locks.add(own_stack)
+        self._locks.update(Use(verb, table, own_stack) for verb, table in _locks_of(statement, accesses))
         if not accesses:
             return
         self._uses.update(Use(verb, table, own_stack) for verb, table in accesses)
@@ -205,6 +216,15 @@ class RequestTrace:
             self.obstacle = obstacle
         except Exception as error:  # noqa: BLE001 - the test must continue
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
+
+
+def _locks_of(statement: OrmStatement, accesses: frozenset[TableAccess]) -> list[TableAccess]:
+    """Return the accesses with which a statement locks. ``Verb.SELECT`` stands for any lock that it asks for."""
+    locks = [each for each in accesses if each.verb in _LOCKING_WRITES and each.name not in SESSION_TABLES]
+    if _has_lock(statement.sql) or statement.is_for_update():
+        tables = sorted(table for _, table in accesses) or [""]
+        locks += [TableAccess(Verb.SELECT, table) for table in tables]
+    return locks
 
 
 @functools.lru_cache(maxsize=4096)
