@@ -12,7 +12,7 @@ from fencepost.web.data.footprints import Footprint, conflicts_between
 from fencepost.web.data.obstacles import Blocked, InternalFailure
 from fencepost.web.data.results import pair_of
 from fencepost.web.data.translation import Swap
-from fencepost.web.execution.changes import assigned_columns
+from fencepost.web.data.writes import assigned_columns
 from fencepost.web.scenarios.pairs.staging import OWN_LOCKS, _works_alone
 from fencepost.web.service import pool as pools
 from fencepost.web.service.pool import Member, Pool

@@ -1,5 +1,6 @@
 """The statements that a unit has executed, by their lines, and how a unit guards those that write."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum, auto
@@ -7,6 +8,10 @@ from typing import NamedTuple, Self
 
 from fencepost.base.call_sites import CallStack
 from fencepost.storage.sql.summary import Verb
+
+_STRING = re.compile(r"'(?:[^']|'')*'")
+_SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
+_ASSIGNED = re.compile(r'(\w+)"?\s*=')
 
 
 class Use(NamedTuple):
@@ -60,3 +65,8 @@ class DirectCall:
     endpoint: str
     writes: frozenset[Use]
     """The writes that rest on the stale read of a race, or else all of them."""
+
+
+def assigned_columns(sql: str) -> set[str]:
+    """Return the names of the columns to which an UPDATE or an upsert assigns."""
+    return {name for clause in _SET_CLAUSE.findall(_STRING.sub("''", sql)) for name in _ASSIGNED.findall(clause)}

@@ -18,9 +18,6 @@ DATE = re.compile(r"\d{4}-\d\d-\d\d( \d\d:\d\d:\d\d)?")
 
 _RANDOM = re.compile(r"<new>|<volatile>")
 _PATH_IN_COLUMN = re.compile(r"[.\[].*", re.DOTALL)
-_STRING = re.compile(r"'(?:[^']|'')*'")
-_SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
-_ASSIGNED = re.compile(r'(\w+)"?\s*=')
 
 
 class ChangeType(StrEnum):
@@ -110,11 +107,6 @@ def without_times(changes: Changes) -> Changes:
 
 def distance(one: Changes, other: Changes) -> int:
     return ((one - other) + (other - one)).total()
-
-
-def assigned_columns(sql: str) -> set[str]:
-    """Return the names of the columns to which an UPDATE or an upsert assigns."""
-    return {name for clause in _SET_CLAUSE.findall(_STRING.sub("''", sql)) for name in _ASSIGNED.findall(clause)}
 
 
 def is_random(text: str) -> bool:

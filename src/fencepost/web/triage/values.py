@@ -18,6 +18,7 @@ from decimal import Decimal
 
 from fencepost.races.statements import Statement
 from fencepost.web.data.units import Words, words_in
+from fencepost.web.data.writes import assigned_columns
 from fencepost.web.execution.changes import (
     DATE,
     NULL,
@@ -26,7 +27,6 @@ from fencepost.web.execution.changes import (
     Change,
     Changes,
     ChangeType,
-    assigned_columns,
     is_random,
     name_of_row,
     row_key,

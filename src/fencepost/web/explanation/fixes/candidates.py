@@ -18,8 +18,9 @@ from fencepost.races.statements import Statement
 from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import OrmName
+from fencepost.web.data.writes import assigned_columns
 from fencepost.web.execution.call_sites import application_sites, definition_around
-from fencepost.web.execution.changes import ChangeType, assigned_columns, column_of, inserted_tables, without_times
+from fencepost.web.execution.changes import ChangeType, column_of, inserted_tables, without_times
 from fencepost.web.execution.testbed import queried_by
 from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.places import ReadWindow, SoloStep, data_writes, earliest_harmful

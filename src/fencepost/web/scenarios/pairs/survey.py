@@ -9,8 +9,9 @@ from fencepost.schedules.footprints import Region
 from fencepost.web.data.footprints import Column, Footprint, Transition
 from fencepost.web.data.recordings import SESSION_TABLES
 from fencepost.web.data.units import UnitKind
+from fencepost.web.data.writes import assigned_columns
 from fencepost.web.execution.call_sites import without_overrides
-from fencepost.web.execution.changes import ChangeType, assigned_columns
+from fencepost.web.execution.changes import ChangeType
 from fencepost.web.execution.names import is_statistic, is_time_of_last_use
 from fencepost.web.execution.testbed import RequestRun, queried_by
 from fencepost.web.replay.messages import EffectKind
