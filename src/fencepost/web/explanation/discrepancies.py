@@ -37,6 +37,9 @@ def discrepancy_of_race(race: HarmfulRace) -> Discrepancy:
     shows_in_rows = harm.symptom is not Symptom.ACCEPTED_TWICE or (harm.proof and harm.proof.change)
     if not shows_in_rows and (found := _in_responses(race, reference)):
         return found
+    has_correct_rows = harm.symptom is Symptom.NOT_SERIALIZABLE and not (harm.extra or harm.missing)
+    if has_correct_rows and sorted(run.outlines) != sorted(reference.outlines):
+        return Discrepancy(_between_outlines(run, reference), f"the answers are not those of {WITHOUT_RACE}")
 
     def is_amount(change: Change) -> bool:
         if values.is_computed(change, baseline.alone, [run, *baseline.serial]):
@@ -89,9 +92,7 @@ def _in_responses(race: HarmfulRace, reference: RequestRun) -> Discrepancy | Non
     kind = race.baseline.recording.kind
     wrong = [each for each in zip(sorted(run.outlines), sorted(reference.outlines), strict=True) if each[0] != each[1]]
     if kind is UnitKind.REQUEST and wrong:
-        actual = " and ".join(run.outlines)
-        expected = " and ".join(reference.outlines)
-        difference = Difference("the responses are", actual, f"{WITHOUT_RACE} gives", (expected,))
+        difference = _between_outlines(run, reference)
         statuses = [each for each in reference.outlines if each.startswith("4")]  # a page or a redirect says too little
         refusal = f"get {statuses[0]}" if statuses else "be refused"
         phrase = f"both change {harm.subject}, although one should {refusal}"
@@ -104,6 +105,11 @@ def _in_responses(race: HarmfulRace, reference: RequestRun) -> Discrepancy | Non
     else:
         return None
     return Discrepancy(difference, phrase, Consequence.TWO_SUCCESSES)
+
+
+def _between_outlines(run: RequestRun, reference: RequestRun) -> Difference:
+    expected = " and ".join(reference.outlines)
+    return Difference("the responses are", " and ".join(run.outlines), f"{WITHOUT_RACE} gives", (expected,))
 
 
 def _in_rows(

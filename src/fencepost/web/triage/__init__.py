@@ -31,8 +31,10 @@ change
 outline
     The status of a response, with the target of a redirect.
 accepted, refused
-    A request is accepted if it gets the response that it gets alone. It is refused if it gets another one, with which
-    it does no work in a serial run; see ``baseline.py``.
+    A request is accepted if it gets the response that it gets alone, or one with which a serial run shows it to succeed
+    as well. Otherwise it is refused; see ``baseline.py``.
+success
+    The response of an accepted request, unless it is an exception or an error status.
 effect
     A mail, a queued task, or a call of an outside service.
 subject
@@ -54,6 +56,6 @@ Invariants
 - A guess may rank a harm, but only a certainty or the user may dismiss one. So the logs are compared in a second pass.
   Only the user's declarations, and Django's session tables, are left out for good.
 - An excused harm gives way to any other, and no later request is asked about it.
-- ``accepted-twice`` needs a serial run that refuses one request, and two requests that each go through with it.
+- ``accepted-twice`` needs a serial run that refuses one request, and two successes in the race.
 - A harm keeps all of its ``extra`` and ``missing`` changes, so that a later request can still change its rank.
 """

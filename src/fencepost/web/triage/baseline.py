@@ -3,6 +3,9 @@
 The status usually says which, or the target of a redirect. But an application may also refuse *quietly*, with
 ``200 {"ok": false}`` or with a page that says "already used". No list of words recognizes that. A serial run does: if
 the second request writes nothing and answers differently than it does by itself, that answer is a refusal.
+Nor is every other status a refusal: an upsert answers 201, and then 200. That, too, shows in a serial run.
+
+Every rule asks ``UsualAnswer``, so a request is either accepted or refused, and the same for all of them.
 """
 
 import re
@@ -15,8 +18,9 @@ from fencepost.races.values import leaves_of
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
 from fencepost.web.data.units import Ending, Outcome, Words
 from fencepost.web.execution.actors import ActorPart, ActorResult
-from fencepost.web.execution.changes import Changes, ChangeType, distance, without_times
+from fencepost.web.execution.changes import Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.execution.testbed import RequestRun
+from fencepost.web.triage.values import lookups
 
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
 """A time, or one of ``GENERATED_IDS``. Two responses that differ only in these say the same."""
@@ -59,13 +63,18 @@ class QuietRefusal:
 
 @dataclass(frozen=True)
 class UsualAnswer:
-    """What a request answers by itself."""
+    """What a request answers if it is accepted."""
 
     outline: str
+    """The outline that it gets by itself."""
     quiet_refusal: QuietRefusal | None = None
+    later_outline: str | None = None
+    """Another one, with which it succeeds after the other request."""
+    is_success: bool = True
+    """False if the caller gains nothing by it, as when a function switches off a dead feed and then raises."""
 
     def is_given_by(self, served: ActorResult) -> bool:
-        if served.outline != self.outline:
+        if served.outline not in (self.outline, self.later_outline):
             return False
         return self.quiet_refusal is None or self.quiet_refusal.is_absent_from(words_of(served))
 
@@ -82,13 +91,16 @@ def usual_answer(
         serial: The other request, and then this one.
         actor: The number of this request in ``serial``.
     """
-    answer = UsualAnswer(alone.outlines[0])
-    if serial.outlines[actor] != answer.outline or not _writes_nothing(alone, other, serial, actor):
+    answer = UsualAnswer(alone.outlines[0], is_success=_has_success_status(alone.results[0]))
+    later = serial.outlines[actor]
+    if later != answer.outline:
+        return replace(answer, later_outline=later) if _is_other_success(alone, other, serial, actor) else answer
+    if not _writes_nothing(alone, other, serial, actor):
         return answer
     first = words_of(alone.results[0])
     usual = first & words_of(again().results[0])
     refusal = QuietRefusal(usual, len(first - usual), words_of(serial.results[actor]))
-    return UsualAnswer(answer.outline, refusal) if refusal.is_recognizable else answer
+    return replace(answer, quiet_refusal=refusal) if refusal.is_recognizable else answer
 
 
 def words_of(served: ActorResult) -> Words:
@@ -102,6 +114,40 @@ def words_of(served: ActorResult) -> Words:
     for leaf in leaves_of(response.body):
         words |= {leaf.path, f"{leaf.path}={_TIME_OR_ID.sub('', leaf.text)}"}
     return frozenset(words)
+
+
+def _has_success_status(served: ActorResult) -> bool:
+    return served.response is not None and served.response.ending is Ending.ACCEPTED
+
+
+def _is_other_success(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
+    """Return whether the second request of a serial run succeeds, although its outline is not the usual one.
+
+    ``usual_answer`` describes the arguments. A success status does not prove it: a worker gets 200 with a job, and the
+    next one 204. Nor does any write, since a refusal may add its caller to a waiting list.
+    """
+    results = (alone.results[0], serial.results[actor])
+    usual = without_times(alone.changes)
+    if not usual or not _has_success_status(results[1]):
+        return False
+    made = without_times((serial.changes - other.changes) + (other.changes - serial.changes))
+
+    # It does all of its work again, and redirects to `/posts/hello-2` instead of `/posts/hello`.
+    if {change.name for change in usual} <= {change.name for change in made}:
+        return True
+    # A refusal may redirect, too, or show the form again. So nothing less shows that such an answer is a success.
+    if any(each.response and each.response.is_redirect for each in results):
+        return False
+
+    # It adds a line to a cart with 201, and then raises the quantity with 200.
+    updated = {change.table for change in made if change.verb is ChangeType.UPDATE}
+    if any(change.table in updated for change in usual):
+        return True
+
+    # It finds the "like" that it would have created and counted. A worker that registers and takes a job does more.
+    only_adds = all(change.verb is ChangeType.INSERT or change.is_quantity for change in usual)
+    not_created = inserted_tables(usual).keys() - inserted_tables(made).keys()
+    return only_adds and any(any(lookups(alone, table)) for table in not_created)
 
 
 def _writes_nothing(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
@@ -130,7 +176,7 @@ class SerialBaseline:
     serial: Sequence[RequestRun]
     """A then B, and B then A."""
     answers: Sequence[UsualAnswer]
-    """What A answers by itself, and what B does."""
+    """What A answers if it is accepted, and what B does."""
 
     @property
     def recording(self) -> RecordedUnit:
@@ -153,38 +199,27 @@ class SerialBaseline:
         return runs
 
     def refuses_repeat(self, actor: int) -> bool:
-        """Return whether a request gets another response than usual if it follows itself."""
+        """Return whether a request is refused if it follows itself."""
         run = self.repeats.get(self.parts[actor])
         return run is not None and not self.answers[actor].is_given_by(run.results[1])
 
     def accepted(self, run: RequestRun) -> list[bool]:
-        """Return for A and for B whether it got the response that it gets by itself."""
+        """Return for A and for B whether it was accepted."""
         return [answer.is_given_by(result) for answer, result in zip(self.answers, run.results, strict=False)]
 
     def accepts_both(self, run: RequestRun) -> bool:
         return all(self.accepted(run))
 
     def refused(self, run: RequestRun) -> list[bool]:
-        """Return for A and for B whether it may count as not having run.
-
-        Not every unusual response is a refusal. A view may answer 201 if it creates a line in a cart, and 200 if it
-        raises the quantity of that line.
-        """
-        accepted = self.accepted(run)
-        return [not accepted[actor] and not self._works_with(run.outlines[actor], actor) for actor in (0, 1)]
-
-    def _works_with(self, outline: str, actor: int) -> bool:
-        """Return whether a request that comes second gets this response, and does some work with it."""
-        serial = self.serial[1 - actor]
-        response = serial.results[actor].response
-        is_success = response is not None and response.ending is Ending.ACCEPTED and response.outline == outline
-        return is_success and not _writes_nothing(self.alone[actor], self.alone[1 - actor], serial, actor)
+        """Return for A and for B whether it was refused, and so may count as not having run."""
+        return [not is_accepted for is_accepted in self.accepted(run)]
 
     @property
     def refuses_second(self) -> bool:
-        """Whether the requests rule each other out: no serial order accepts both. A server error is no refusal."""
+        """Whether two successes rule each other out: no serial order accepts both. A server error is no refusal."""
         has_failed = all(run.results[1 - first].has_failed for first, run in enumerate(self.serial))
-        return not has_failed and not any(map(self.accepts_both, self.serial))
+        are_successes = all(answer.is_success for answer in self.answers)
+        return are_successes and not has_failed and not any(map(self.accepts_both, self.serial))
 
     def accepts_too_many(self, run: RequestRun) -> bool:
         return self.accepts_both(run) and self.refuses_second
@@ -223,7 +258,7 @@ def _existing_rows_written(run: RequestRun) -> set[tuple[str, str]]:
 
 
 def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
-    """Return whether B is refused if it runs after A.
+    """Return whether A stops B, or makes it take another course. That chooses what to race, and ranks no outcome.
 
     A refusal may look like success, as with a flash message. The request then leaves the tables alone.
     """

@@ -127,7 +127,7 @@ def _fails_valid_request(race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether a race ends in a deadlock, or in an exception for a request that would have succeeded.
 
     Two requests add the same tag, and one fails on a unique constraint. That matters if the view answers 200 for a tag
-    that exists. If it answers 409, the race has only turned one refusal into another.
+    that exists, even after a 201. If it answers 409, the race has only turned one refusal into another.
     """
     failure = failure_of(race)
     if failure is None:  # the application has chosen to answer with a server error
@@ -137,7 +137,8 @@ def _fails_valid_request(race: RequestRun, baseline: SerialBaseline) -> bool:
     second_has_no_work = not writes_of(baseline.serial[0], actor=1)
     if failure.cause is FailureCause.STALE_ROW and second_has_no_work:
         return False  # two clicks on "remove": the row is gone, which a serial run only says more politely
-    return all(baseline.accepts_both(run) for run in baseline.serial)
+    could_succeed = any(race.results[actor].has_failed and baseline.answers[actor].is_success for actor in (0, 1))
+    return could_succeed and all(baseline.accepts_both(run) for run in baseline.serial)
 
 
 def _surplus_rows(harm: Harm, changes: Changes, correct: Sequence[RequestRun]) -> list[Change]:
@@ -166,13 +167,14 @@ def _is_gain(row: Change, race: RequestRun, baseline: SerialBaseline) -> bool:
     """Return whether a surplus row gives somebody something, or breaks a rule that the application checks."""
     alone = baseline.alone
     serial = baseline.serial[0]
-    if not baseline.accepts_both(race):
-        # The loser has left a row behind. A credit of 500 cents matters, and an empty draft does not.
-        return bool(values.amounts_of(row)) and not values.is_record(row, alone)
-
-    if values.is_checked_for(row, alone, serial):
+    are_accepted = baseline.accepts_both(race)
+    if are_accepted and values.is_checked_for(row, alone, serial):
         # `if not Review.objects.filter(user=user).exists(): ...` says that there must be only one such row.
         return not values.is_visit(row, serial)
+
+    if not are_accepted or not any(answer.is_success for answer in baseline.answers):
+        # A loser has left a row behind. A credit of 500 cents matters, and an empty draft does not.
+        return bool(values.amounts_of(row)) and not values.is_record(row, alone)
 
     # The check is on another row: an order goes from "open" to "shipped", and gets a parcel in return. A second parcel
     # matters, and a second line "shipped" in the order's history does not.
