@@ -13,7 +13,7 @@ from fencepost.web.execution.changes import DATE, NULL, NUMBER, Change, ChangeTy
 from fencepost.web.execution.testbed import RequestRun
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage import values
-from fencepost.web.triage.harm import Harm
+from fencepost.web.triage.harm import Harm, first_written, writes_of
 
 WITHOUT_RACE = "a run without the race"
 
@@ -49,7 +49,19 @@ def discrepancy_of_race(race: HarmfulRace) -> Discrepancy:
     found = discrepancy(harm, run, reference, WITHOUT_RACE, is_amount)
     if harm.symptom is Symptom.MAIL_TWICE and harm.effect and _happens_once(harm.effect.call, run):
         return replace(found, phrase=f"a mail is sent that {WITHOUT_RACE} does not send")
+    if harm.symptom is Symptom.ACCEPTED_TWICE and not found.phrase:
+        return replace(found, phrase=f"{_what_both_do(harm, run)}, although one should be refused")
     return found
+
+
+def _what_both_do(harm: Harm, run: RequestRun) -> str:
+    """Return what two accepted requests have in common. Only one may write the subject, as when a deletion cascades."""
+    ours, theirs = (
+        {table for each in writes_of(run, actor) for table in each.effects.written_tables} for actor in (0, 1)
+    )
+    is_written_by_one = (harm.subject in ours) != (harm.subject in theirs)
+    table = first_written(run, ours & theirs & run.data_tables) if is_written_by_one else harm.subject
+    return f"both change {table}" if table else "both succeed"
 
 
 def _happens_once(call: EffectCall, run: RequestRun) -> bool:
@@ -95,13 +107,13 @@ def _in_responses(race: HarmfulRace, reference: RequestRun) -> Discrepancy | Non
         difference = _between_outlines(run, reference)
         statuses = [each for each in reference.outlines if each.startswith("4")]  # a page or a redirect says too little
         refusal = f"get {statuses[0]}" if statuses else "be refused"
-        phrase = f"both change {harm.subject}, although one should {refusal}"
+        phrase = f"{_what_both_do(harm, run)}, although one should {refusal}"
     elif harm.is_only_in_responses and race.baseline.accepts_too_many(run):
         expected = "another answer to the second one, which then writes nothing"
         difference = Difference(
             f"both {kind.noun}s get", "the answer of a success", f"{WITHOUT_RACE} gives", (expected,)
         )
-        phrase = f"both change {harm.subject}, although one should be refused"
+        phrase = f"{_what_both_do(harm, run)}, although one should be refused"
     else:
         return None
     return Discrepancy(difference, phrase, Consequence.TWO_SUCCESSES)

@@ -12,7 +12,7 @@ from fencepost.web.triage.harm import Harm
 _RACE_SYMPTOMS = {
     Symptom.BROKEN_INVARIANT: "the invariant `{invariant}` is broken",
     Symptom.BROKEN: "{endpoint} is broken from then on",
-    Symptom.ACCEPTED_TWICE: "both change {subject}, although one should be refused",
+    Symptom.ACCEPTED_TWICE: "both succeed, although one should be refused",
     Symptom.EFFECT_TWICE: "`{subject}` happens too often",
     Symptom.LOST_UPDATE: "an update of {subject} is lost",
     Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",

@@ -214,17 +214,44 @@ def _second_success_matters(race: RequestRun, baseline: SerialBaseline, scenario
         return True
 
     # Ann and Bob both delete a post, and each leaves an entry with their name. Their rows differ, but neither gains.
-    # A double submit needs no such exception, since its two requests write the same rows. And if only one request
-    # deletes, the other one loses what it was promised, such as a sheet that it has signed.
+    # A double submit needs no such exception, since its two requests write the same rows.
     is_mere_deletion = (
         scenario is not Scenario.DOUBLE_SUBMIT
         and all(map(deletes_without_update, baseline.alone))
         and not baseline.logs_in_too_often(race)  # a login may delete its one-time code
     )
+    if any(_deletes_renamed_row(race, baseline, deleter) for deleter in (0, 1)):
+        return False
     may_gain = bool(race.changes) and not is_mere_deletion
     if may_gain and gains_beyond_rows(race, baseline, scenario):
         return True
     return _admits_twice(race, baseline)
+
+
+def _deletes_renamed_row(race: RequestRun, baseline: SerialBaseline, deleter: int) -> bool:
+    """Return whether one request has deleted a row, and the other one has lost no more than a new name for it.
+
+    After a rename of the song "round", ``DELETE /songs/round`` gets a 404 only because the song has another address.
+    If a race accepts both, the song is gone, as its user wanted. A sheet that cannot be deleted once it is signed is
+    different, whoever has typed its status. So is a rename that also sets a state or an amount.
+    """
+    recording = baseline.parts[deleter].replayer.recording
+    address = words_in(recording.url_path) | recording.typed_words
+    deletions = baseline.alone[deleter].changes & race.changes
+    gone = {(each.table, each.row) for each in deletions if each.verb is ChangeType.DELETE}
+    editor = 1 - deleter
+    edits = baseline.alone[editor].changes
+
+    def is_rename(change: Change) -> bool:
+        old_name = words_in(change.before)
+        return (change.table, change.row) in gone and bool(old_name) and old_name <= address
+
+    def is_of_value(change: Change) -> bool:
+        if change.verb is ChangeType.INSERT:
+            return bool(values.amounts_of(change)) and not values.is_record(change, baseline.alone)
+        return _is_own_choice(change, baseline, editor) and _is_state_or_deadline(change, race)
+
+    return any(map(is_rename, edits)) and not any(map(is_of_value, edits))
 
 
 def _admits_twice(race: RequestRun, baseline: SerialBaseline) -> bool:
@@ -323,15 +350,23 @@ def _is_decision(change: Change, baseline: SerialBaseline) -> bool:
     last writer wins by design. ``approved_at = now`` or ``owner = user`` may only note who was last, so those count
     only if the same request is refused the second time.
     """
-    if change.verb is not ChangeType.UPDATE or change.is_random:
-        return False
-    for actor, (part, run) in enumerate(zip(baseline.parts, baseline.alone, strict=True)):
-        is_typed = values.is_typed(change.column, change.after, part.replayer.recording.typed_words)
-        if change not in run.changes or is_typed:
+    for actor, run in enumerate(baseline.alone):
+        if not _is_own_choice(change, baseline, actor):
             continue
-        if values.is_state(change) or run.testbed.sets_deadline(change) or baseline.refuses_repeat(actor):
+        if _is_state_or_deadline(change, run) or baseline.refuses_repeat(actor):
             return True
     return False
+
+
+def _is_own_choice(change: Change, baseline: SerialBaseline, actor: int) -> bool:
+    """Return whether a request by itself makes this update, with a value that is neither typed nor random."""
+    if change.verb is not ChangeType.UPDATE or change.is_random or change not in baseline.alone[actor].changes:
+        return False
+    return not values.is_typed(change.column, change.after, baseline.parts[actor].replayer.recording.typed_words)
+
+
+def _is_state_or_deadline(change: Change, run: RequestRun) -> bool:
+    return values.is_state(change) or run.testbed.sets_deadline(change)
 
 
 def _is_information(missing: Change, recording: RecordedUnit, retried: RequestRun, once: RequestRun) -> bool:
