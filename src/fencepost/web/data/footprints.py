@@ -31,11 +31,15 @@ class Footprint:
     referenced: frozenset[str] = frozenset()
     """The tables to which its new rows refer."""
     changed: frozenset[Column] = frozenset()
+    new_values: Mapping[Column, str] = field(default_factory=dict)
+    """A value that it stores in each changed column, unless that comes from the clock."""
     transitions: frozenset[Transition] = frozenset()
     written_back: Mapping[Column, CallSite | None] = field(default_factory=dict)
     """The columns to which it assigns the value that it has read, each with the line that saves them."""
     sought: frozenset[Region] = frozenset()
     """The rows for which it looks before it inserts into their table."""
+    locked: frozenset[str] = frozenset()
+    """The tables in which it asks for a lock, as with ``FOR UPDATE``."""
     lock_orders: frozenset[tuple[str, str]] = frozenset()
     """Each table in which it holds a lock, and one in which it then takes another."""
     locked_in_turn: frozenset[str] = frozenset()
@@ -49,6 +53,10 @@ class Footprint:
 
     def writes_like(self, other: "Footprint") -> bool:
         return (self.inserted, self.deleted, self.changed) == (other.inserted, other.deleted, other.changed)
+
+    def shares_lock(self, other: "Footprint") -> bool:
+        """Return whether one of the two asks for a lock in a table that the other uses."""
+        return bool(self.locked & (other.read | other.written) or other.locked & (self.read | self.written))
 
     @property
     def written(self) -> frozenset[str]:

@@ -42,11 +42,15 @@ def footprint_of(once: RequestRun) -> Footprint:
         deleted=frozenset(each.table for each in changes if each.verb is ChangeType.DELETE),
         referenced=frozenset(parent.table for row in Usage.of(once, rows).inserted for _, parent in rows.parents(row)),
         changed=changed,
+        new_values={(each.table, each.column): each.after for each in sorted(updates) if not each.is_timestamp},
         transitions=frozenset(
             Transition((each.table, each.column), each.before, each.after) for each in updates if each.table in read
         ),
         written_back={cell: line for cell, line in _saved_columns(once) if cell not in changed and cell[0] in read},
         sought=frozenset(region for region in queried if region.name in inserted and region.where),
+        locked=frozenset(
+            region.name for each in once.statements if not each.effects.writes for region in each.effects.locks
+        ),
         lock_orders=frozenset(_lock_orders(locks)),
         locked_in_turn=frozenset(_locked_in_turn(locks)),
         enqueued=frozenset(f"{UnitKind.TASK} {name}" for name in tasks),
