@@ -109,6 +109,6 @@ def test_the_advice_names_the_order_if_the_locks_of_several_rounds_would_add_up(
 
 @pytest.mark.slow
 def test_a_deadlock_is_found_although_an_earlier_test_has_one_item(shop):
-    shop.edit([("shop/views.py", "Shelf.objects.get", "Shelf.objects.select_for_update().get")])
-    (finding,) = shop.run("-k", "load", "--fencepost-pairs=0").report["findings"]
+    shop.edit([("shop/views.py", "shelf = Shelf.objects.get", "shelf = Shelf.objects.select_for_update().get")])
+    (finding,) = shop.run("-k", "free", "--fencepost-pairs=0").report["findings"]
     assert "they deadlock" in finding["message"]
