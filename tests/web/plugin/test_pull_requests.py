@@ -82,6 +82,50 @@ def test_rollback(client, monkeypatch):
 def test_credit"""
 
 
+TEXTS = ["street", "town", "country", "phone", "language", "motto", "name"]
+ACCOUNTS = {
+    "shop/models.py": f"""
+from django.db import models
+class Account(models.Model):
+    balance = models.IntegerField(default=100)
+    is_muted = models.BooleanField(default=False)
+    {"; ".join(f"{each} = models.TextField()" for each in TEXTS)}
+""",
+    "shop/views.py": f"""
+from django.db.models import F
+from django.http import HttpResponse
+from django.urls import path
+from shop.models import Account
+
+def withdraw(request):
+    Account.objects.filter(pk=1).update(balance=F("balance") - 10)
+    return HttpResponse()
+
+def set_text(request, column):
+    Account.objects.filter(pk=1).update(**{{column: request.POST["text"]}})
+    return HttpResponse()
+
+def mute(request):
+    account = Account.objects.get(pk=1)
+    account.is_muted = True
+    account.save(update_fields=["is_muted"])
+    return HttpResponse()
+
+urlpatterns = [path("withdraw", withdraw), path("mute", mute)]
+urlpatterns += [path(each, set_text, {{"column": each}}) for each in {TEXTS}]
+""",
+    "test_shop.py": f"""
+import pytest
+from shop.models import Account
+
+@pytest.mark.parametrize("name", {["withdraw", *TEXTS, "mute"]})
+def test_post(client, db, name):
+    Account.objects.create(pk=1)
+    assert client.post(f"/{{name}}", {{"text": "something"}}).status_code == 200
+""",
+}
+
+
 def new_places(outcome):
     findings = outcome.report["findings"]
     return {each["location"]["function"] for each in findings if each["harmful"] and not each["accepted"]}
@@ -114,3 +158,14 @@ def test_a_pull_request_is_red_for_a_new_bug_and_for_nothing_else(project):
     unlocked = shop.run("--fencepost-pairs=0", "--fencepost-changed=HEAD")
     assert (unlocked.exit_status, new_places(unlocked)) == (1, {"credit"})
     assert unlocked.examined == {"POST /redeem", "function shop.views.credit"}
+
+
+def test_the_only_pair_goes_to_the_partner_that_computes_a_value_and_the_others_are_listed(project):
+    shop = project("django_shop")
+    for name, source in ACCOUNTS.items():
+        (shop.directory / name).write_text(source)
+    commit_all(shop.directory)
+    shop.edit([("shop/views.py", 'update_fields=["is_muted"]', "")])
+    outcome = shop.run("--fencepost-pairs=1", "--fencepost-changed=HEAD")
+    assert (outcome.exit_status, new_places(outcome)) == (1, {"mute"})
+    assert len(outcome.report["pairs"]["left_out"]) == len(TEXTS)

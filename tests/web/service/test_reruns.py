@@ -8,7 +8,7 @@ import pytest
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.results import pair_of
 from fencepost.web.data.traced import TracedUnit
-from fencepost.web.data.writes import Use
+from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use
 from fencepost.web.service import reruns
 
 pytestmark = pytest.mark.unit
@@ -47,6 +47,58 @@ def test_an_affected_unit_brings_its_peers_its_partners_and_its_readers():
     partners = {"partner", "neighbor", "next neighbor"}
     assert reruns.tests_to_record(units, None) == {"peer", "refused", "pay", "full page", *partners}
     assert "partner" not in reruns.tests_to_record(units, max_pairs=0)
+
+
+def setting(test, columns, **details):
+    """Each letter is a column of the table ``t``."""
+    endpoint = details.get("endpoint", test)
+    assignments = frozenset(Assignment("t", column, (endpoint,)) for column in columns)
+    return unit(test, "t", lines=(test,), assignments=assignments, **details)
+
+
+def locking(*tables, verb=Verb.UPDATE):
+    return tuple(Use(verb, table, ()) for table in tables)
+
+
+NEIGHBORS = [setting(f"set {column}", column) for column in "mnopqrstuv"]
+"""More endpoints than the budget has pairs. They update the same table."""
+
+
+@pytest.mark.parametrize("max_pairs", [None, 1])
+@pytest.mark.parametrize(
+    ("own", "partner"),
+    [
+        (setting("edited", "ab"), setting("far", "b")),
+        (setting("edited", "a"), setting("far", ANY_COLUMN)),
+        (setting("edited", "a"), unit("far", "t", locks=locking("t", verb=Verb.DELETE))),
+        (setting("edited", "a", locks=locking("t", "u")), unit("far", "u", "t", locks=locking("u", "t"))),
+        (setting("edited", "a", reads="u"), unit("far", "u", "t", locks=locking("t", verb=Verb.SELECT))),
+    ],
+    ids=["column", "unknown column", "deletion", "order of locks", "lock"],
+)
+def test_a_partner_whose_columns_or_locks_clash_is_recorded_however_far_away_it_is(own, partner, max_pairs):
+    tests = reruns.tests_to_record([partner, *NEIGHBORS, replace(own, is_affected=True)], max_pairs)
+    assert "far" in tests
+    assert "set m" not in tests
+
+
+def test_the_save_of_a_whole_row_brings_each_endpoint_that_sets_a_column():
+    units = [*NEIGHBORS, setting("edited", "mnopqrstuv", is_affected=True)]
+    assert reruns.tests_to_record(units, None) == {each.test for each in units}
+    assert reruns.tests_to_record(units, 0) == {"edited"}
+
+
+def test_an_endpoint_brings_a_test_for_each_column_that_clashes():
+    patches = [setting(columns, columns, endpoint="PATCH /") for columns in ("a", "c", "bc", "b")]
+    assert reruns.tests_to_record([*patches, setting("edited", "ab", is_affected=True)], None) == {"a", "b", "edited"}
+
+
+def test_what_a_middleware_sets_for_any_request_is_no_clash():
+    last_seen = {Assignment("t", "last_seen", ("middleware",))}
+    units = [*NEIGHBORS, setting("edited", "a", is_affected=True)]
+    units.append(setting("page", "", is_meant_to_read=True, may_be_partner=False))
+    units = [replace(each, assignments=each.assignments | last_seen) for each in units]
+    assert "set m" not in reruns.tests_to_record(units, None)
 
 
 def test_an_affected_refusal_brings_the_request_that_may_be_its_reason():

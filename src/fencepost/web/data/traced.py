@@ -4,7 +4,7 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 
 from fencepost.storage.sql.summary import Verb
-from fencepost.web.data.writes import Use
+from fencepost.web.data.writes import Assignment, Use
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -18,10 +18,14 @@ class TracedUnit:
     writes: frozenset[Use] = frozenset()
     tables: frozenset[str] = frozenset()
     """The tables that it reads or writes, in lower case."""
+    assignments: frozenset[Assignment] = frozenset()
+    locks: tuple[Use, ...] = ()
+    """The locks that it asks for, or takes by changing rows, in their order. The former have ``Verb.SELECT``."""
     queries: int = 0
     """The number of its different reads and writes."""
     is_refused: bool = False
     """Whether it was meant to write, but has not."""
+    is_meant_to_read: bool = False
     is_discovered: bool = False
     may_be_partner: bool = False
     may_be_reader: bool = False

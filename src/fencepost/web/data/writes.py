@@ -9,6 +9,8 @@ from typing import NamedTuple, Self
 from fencepost.base.call_sites import CallStack
 from fencepost.storage.sql.summary import Verb
 
+ANY_COLUMN = "*"
+
 _STRING = re.compile(r"'(?:[^']|'')*'")
 _SET_CLAUSE = re.compile(r"\bSET\b(.*?)(?:\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 _ASSIGNED = re.compile(r'(\w+)"?\s*=')
@@ -31,6 +33,15 @@ class Use(NamedTuple):
         """Return whether another use runs through the same lines, and perhaps through those of a caller as well."""
         is_same_access = (self.verb, self.table.lower()) == (other.verb, other.table.lower())
         return is_same_access and other.stack[: len(self.stack)] == self.stack
+
+
+class Assignment(NamedTuple):
+    """A column that a statement sets, if only to the value that it had. The names are in lower case."""
+
+    table: str
+    column: str
+    """The name, or ``ANY_COLUMN`` if the statement does not show it."""
+    stack: CallStack
 
 
 class Protection(IntEnum):

@@ -16,10 +16,10 @@ from fencepost.web.adapters.stacks import request_stack
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import SESSION_TABLES, OrmName, RedisKey, Snapshot
 from fencepost.web.data.units import FunctionName, Outcome
-from fencepost.web.data.writes import Use
+from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use, assigned_columns
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 
-_ASSIGNMENTS = re.compile(r"\s*UPDATE\b.*?(?=\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
+_SET_CLAUSE = re.compile(r"\s*UPDATE\b.*?(?=\bWHERE\b|$)", re.IGNORECASE | re.DOTALL)
 _LOCK = re.compile(r"^\s*LOCK\b|\bFOR\s+(NO\s+)?(KEY\s+)?(UPDATE|SHARE)\b|\bPG_(TRY_)?ADVISORY_")
 """Finds a lock in SQL that is in upper case. A match within a string only makes one more request be examined."""
 _LOCKING_WRITES = (Verb.UPDATE, Verb.MERGE, Verb.DELETE)
@@ -59,10 +59,11 @@ class RequestTrace:
         """The queries that make it worth keeping as a reader, for which it needs a snapshot even without a write."""
         self.has_own_writes = False
         """Whether it has written other than within another unit."""
+        self.assignments: set[Assignment] = set()
         self._locks: Counter[Use] = Counter()
         """How often each line asks for a lock, or takes one by changing rows. An advisory lock has no table."""
         self._callers = {(site.path, site.function) for site in (request_stack() if callers is None else callers)}
-        self._assignments: set[str] = set()
+        self._set_clauses: set[str] = set()
         self._unflushed: set[TableAccess] = set()
         self._is_new_query = is_new_query
         self._has_written = False
@@ -93,6 +94,11 @@ class RequestTrace:
         return {use for use in self._uses if use.table in written}
 
     @property
+    def locks(self) -> tuple[Use, ...]:
+        """Its locks, in the order in which it has first taken each."""
+        return tuple(self._locks)
+
+    @property
     def repeated_locks(self) -> frozenset[Use]:
         """The locks that it takes in several rounds of a loop. An order can deadlock only if it has two items."""
         return frozenset(lock for lock, count in self._locks.items() if count > 1)
@@ -105,7 +111,7 @@ class RequestTrace:
     @property
     def path(self) -> Hashable:
         """What tells its branch from another one of the same code: the relevant uses, assigned columns and locks."""
-        return frozenset(self.relevant_uses), frozenset(self._assignments), self.locking
+        return frozenset(self.relevant_uses), frozenset(self._set_clauses), self.locking
 
     @property
     def uses(self) -> frozenset[Use]:
@@ -144,8 +150,14 @@ class RequestTrace:
             self._add_query(statement, (statement.sql, stack))
             return
         self.has_own_writes |= is_own
-        if assignments := _ASSIGNMENTS.match(statement.sql):
-            self._assignments.add(assignments[0])
+        if clause := _SET_CLAUSE.match(statement.sql):
+            self._set_clauses.add(clause[0])
+        if summarize(statement.sql, self._dialect).overwrites:
+            columns = assigned_columns(statement.sql) or {ANY_COLUMN}
+            tables = {table for verb, table in accesses if verb is not Verb.SELECT} - SESSION_TABLES
+            self.assignments.update(
+                Assignment(table.lower(), column.lower(), own_stack) for table in tables for column in columns
+            )
         self._note_write(statement)
 
     def add_unflushed(self, changes: Iterable[TableAccess]) -> None:
@@ -158,6 +170,8 @@ class RequestTrace:
         # The lines that have made the changes are not known, so the writes of no caller can be taken for these.
         stack = (CallSite(self.discovered.path, 0, self.discovered.name),) if self.discovered else ()
         self._uses.update(Use(verb, self._dialect.fold(table), stack) for verb, table in self._unflushed)
+        updated = [table for verb, table in self._unflushed if verb is Verb.UPDATE]
+        self.assignments.update(Assignment(table.lower(), ANY_COLUMN, stack) for table in updated)
         self._unflushed.clear()
         self.has_own_writes = True
         self._note_database(statement)

@@ -8,6 +8,10 @@ Two requests have a *conflict* if their footprints could make a race go wrong, a
 The pairs are ranked breadth first: each subject of a conflict, such as a column, gets a pair before any gets a second.
 Among equals, the endpoints go first that have been in the fewest pairs.
 
+A narrowed run has only one chance to race its edits. So each pair with a partner adds to the default budget, unless
+its conflict is only one of tables. The pairs are then ranked by their ``_Stake`` first, and breadth first among equals.
+An old partner also leaves the pool before an affected request does, and one with an amount at stake leaves last.
+
 Two requests to one endpoint that may rule each other out are *rivals*; see ``rivalries.py``. They take nothing from the
 budget, and the rest of this note does not apply to them.
 
@@ -22,7 +26,8 @@ Invariants
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import partial
+from enum import IntEnum, auto
+from functools import cached_property, partial
 from typing import NamedTuple
 
 from fencepost.web.data.channel import Channel
@@ -36,11 +41,15 @@ from fencepost.web.data.footprints import (
 )
 from fencepost.web.data.recordings import RecordedUnit
 from fencepost.web.data.results import Pair, pair_of
+from fencepost.web.execution.changes import NUMBER, column_of
 from fencepost.web.service.rivalries import asks_for_something_else, contested_column
+from fencepost.web.triage.values import is_typed
 
 MIN_PAIRS = 6
 REQUESTS_PER_PAIR = 4
 """How many requests add one pair to the default budget of ``MIN_PAIRS``. A pair costs about as much as a request."""
+PAIRS_PER_PARTNER = 2
+"""How many pairs the partners add to that budget at most, on average. An edit may affect many endpoints."""
 MAX_MEMBERS = 32
 """The size of the pool. It is a count, since the size of a process differs from one run to the next.
 
@@ -51,6 +60,18 @@ MAX_DISCOVERED = 12
 MAX_REFUSED = 8
 """The further room for refused requests."""
 POOL_SIZE = MAX_MEMBERS + MAX_DISCOVERED + MAX_REFUSED
+
+
+class _Stake(IntEnum):
+    """What a race may destroy, the most serious first."""
+
+    AMOUNT = auto()
+    """A number that a request computes, such as a balance. Deadlocks, deletions and duplicates rank with that."""
+    DECISION = auto()
+    """Any other value that the user has not typed, such as a status, or whatever a lock protects."""
+    TYPED = auto()
+    UNKNOWN = auto()
+    """The requests only share some tables."""
 
 
 @dataclass(eq=False)
@@ -65,6 +86,18 @@ class Member:
     footprint: Footprint
     is_released: bool = False
     """Whether its checkpoint was closed for lack of memory. Its pairs are still chosen, but cannot be raced."""
+
+    @cached_property
+    def stakes(self) -> dict[Column, _Stake]:
+        """What is lost with each value that it stores."""
+        stakes = {}
+        for (table, path), value in self.footprint.new_values.items():
+            stake = _Stake.AMOUNT if NUMBER.fullmatch(value) else _Stake.DECISION
+            if is_typed(path, value, self.recording.typed_words):
+                stake = _Stake.TYPED
+            column = (table, column_of(path))
+            stakes[column] = min(stake, stakes.get(column, stake))
+        return stakes
 
 
 class _Entry(NamedTuple):
@@ -101,6 +134,8 @@ class Pool:
         """The conflicts between the members."""
         self._seen: set[Pair] = set()
         """The pairs of any two requests so far that have a conflict."""
+        self._with_partners: set[Pair] = set()
+        """Those of them that have a partner, and more than a conflict of tables."""
         self._taken: set[Pair] = set()
         self._turns: Counter[Conflict] = Counter()
         """How many pairs were chosen for each conflict. The total is what has been spent of the budget."""
@@ -108,6 +143,14 @@ class Pool:
     @property
     def left_out(self) -> set[Pair]:
         return self._seen - self._taken
+
+    @property
+    def _budget(self) -> int:
+        if self._limit is not None:
+            return self._limit
+        partners = {entry.endpoint for entry in self._entries if entry.is_partner}
+        for_partners = min(len(self._with_partners), PAIRS_PER_PARTNER * len(partners))
+        return MIN_PAIRS + self._requests // REQUESTS_PER_PAIR + for_partners
 
     @property
     def idle_forks(self) -> int:
@@ -136,14 +179,18 @@ class Pool:
                 yield pair, column
 
     def add(self, member: Member) -> Iterator[Choice]:
-        """Add a request. If that pushes the oldest one out, first yield those of the best pairs that need the oldest.
+        """Add a request. If that pushes another one out, first yield those of the best pairs that need the latter.
 
         The caller must branch the checkpoints of a pair before it asks for the next one.
         """
         entry = _Entry(member.recording.endpoint, member.recording.test, member.footprint, member.recording.is_partner)
         for earlier in self._entries:
-            if _conflicts(entry, earlier):
-                self._seen.add(pair_of(entry.endpoint, earlier.endpoint))
+            if found := _conflicts(entry, earlier):
+                pair = pair_of(entry.endpoint, earlier.endpoint)
+                self._seen.add(pair)
+                is_specific = found[0].kind is not ConflictKind.SKEW or entry.footprint.shares_lock(earlier.footprint)
+                if is_specific and (entry.is_partner or earlier.is_partner):
+                    self._with_partners.add(pair)
         for other, earlier in self._members.items():
             if found := _conflicts(entry, earlier):
                 self._conflicts[member, other] = found
@@ -153,9 +200,9 @@ class Pool:
             self._requests += 1
         alike = [each for each in self._members if _room_for(each) == _room_for(member)]
         if len(alike) > _room_for(member).size:
-            oldest = alike[0]
-            yield from self._take([(choice, conflict) for choice, conflict in self._best() if oldest in choice])
-            self._remove(oldest)
+            leaving = _least_needed(alike)
+            yield from self._take([(choice, conflict) for choice, conflict in self._best() if leaving in choice])
+            self._remove(leaving)
         assert len(self._members) <= POOL_SIZE
 
     def drain(self) -> Iterator[Choice]:
@@ -166,21 +213,20 @@ class Pool:
 
     def _best(self) -> list[tuple[Choice, Conflict]]:
         """Return as many pairs as are left of the budget, each with the conflict for which it is chosen."""
-        budget = MIN_PAIRS + self._requests // REQUESTS_PER_PAIR if self._limit is None else self._limit
+        budget = self._budget
         turns = self._turns.copy()
         taken = set(self._taken)
         best = []
+        options = [(choice, conflict) for choice, found in self._conflicts.items() for conflict in found]
+        stakes = {option: _stake_of(*option) if self._with_partners else _Stake.UNKNOWN for option in options}
         while turns.total() < budget:
-            options = [
-                (choice, conflict)
-                for choice, found in self._conflicts.items()
-                if _pair(choice) not in taken
-                for conflict in found
-            ]
+            options = [(choice, conflict) for choice, conflict in options if _pair(choice) not in taken]
             if not options:
                 break
             appearances = Counter(endpoint for pair in taken for endpoint in pair)
-            choice, conflict = min(options, key=partial(_rank, turns, appearances))
+            highest = min(stakes[option] for option in options)
+            urgent = [option for option in options if stakes[option] is highest]
+            choice, conflict = min(urgent, key=partial(_rank, turns, appearances))
             best.append((choice, conflict))
             turns[conflict] += 1
             taken.add(_pair(choice))
@@ -209,6 +255,25 @@ def _room_for(member: Member) -> _Room:
     if member.recording.is_refused:
         return _Room("refused", MAX_REFUSED)
     return _Room("discovered", MAX_DISCOVERED) if member.recording.is_discovered else _Room("requests", MAX_MEMBERS)
+
+
+def _least_needed(members: list[Member]) -> Member:
+    """Return the member that is to leave a full room: the oldest, unless its older half has a partner."""
+    partners = [each for each in members[: len(members) // 2] if each.recording.is_partner]
+    return max(partners, key=lambda each: min(each.stakes.values(), default=_Stake.DECISION), default=members[0])
+
+
+def _stake_of(choice: Choice, conflict: Conflict) -> _Stake:
+    one, other = choice
+    if conflict.kind is ConflictKind.SKEW:
+        return _Stake.DECISION if one.footprint.shares_lock(other.footprint) else _Stake.UNKNOWN
+    if conflict.kind not in (ConflictKind.SAME_COLUMN, ConflictKind.WHOLE_ROW):
+        return _Stake.AMOUNT
+    stakes = [_Stake.TYPED]
+    for loser, winner in (choice, choice[::-1]):
+        overwritten = winner.stakes.keys() | winner.footprint.written_back.keys()
+        stakes += [stake for column, stake in loser.stakes.items() if column in overwritten]
+    return min(stakes)
 
 
 def _rank(

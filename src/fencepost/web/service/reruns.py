@@ -8,24 +8,29 @@ peers
 callers
     The units that make the writes of an affected function, and may hold its lock.
 partners
-    A few other endpoints that write their tables. If there are too few, the nearest in the order of the tests are
-    added, since a replay may take a branch that no test does.
+    Each other endpoint whose columns or locks *clash* with theirs. Which of those are raced first is left to the pool,
+    since only a replay shows what a request computes. If there are too few, some that only share their tables are
+    added, and then the nearest in the order of the tests, since a replay may take a branch that no test does.
 readers
     A few endpoints that use each table which they write.
 
 Invariants
 ----------
-- No affected unit that writes is left out. Tables only guess at a conflict, so they choose nothing but company.
-- Each endpoint with such a conflict is recorded, or its pair is listed as left out.
+- No affected unit that writes is left out. Statements only guess at a conflict, so they choose nothing but company.
+- Each endpoint with a clash is recorded, unless the user wants no pairs.
+- Each endpoint with a conflict of tables is recorded, or its pair is listed as left out.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from typing import NamedTuple
+from itertools import combinations
+from typing import NamedTuple, Self
 
 from fencepost.storage.sql.summary import Verb
+from fencepost.web.data.footprints import Column
 from fencepost.web.data.results import Pair, pair_of
 from fencepost.web.data.traced import TracedUnit
+from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use
 from fencepost.web.service.deduplication import MAX_ATTEMPTS
 from fencepost.web.service.pool import MIN_PAIRS
 from fencepost.web.service.reviews import READERS_PER_NOTE
@@ -50,10 +55,8 @@ def tests_to_record(units: Sequence[TracedUnit], max_pairs: int | None) -> set[s
     callers = [unit for unit in writers if any(use.is_part_of(own) for use in of_functions for own in unit.writes)]
 
     budget = MIN_PAIRS if max_pairs is None else max_pairs
-    count = max(MIN_PARTNERS, budget // len(endpoints)) if budget else 0
-    partners = []
-    for conflicting, others in _partners(units).values():
-        partners += conflicting[:count] + others[: max(min(count, MIN_PARTNERS) - len(conflicting), 0)]
+    count = max(MIN_PARTNERS, budget // len(endpoints))
+    partners = [unit for ranking in _partners(units).values() for unit in ranking.best(count)] if budget else []
 
     chosen = [*affected, *_firsts(peers, MAX_ATTEMPTS), *_firsts(callers, 1), *partners, *_readers(units, affected)]
     return {unit.test for unit in chosen}
@@ -82,8 +85,11 @@ def unrepeated(wanted: Sequence[TracedUnit], units: Sequence[TracedUnit]) -> lis
 def pairs_left_out(units: Sequence[TracedUnit]) -> set[Pair]:
     """Return the pairs of an affected endpoint and a possible partner of which no test was recorded."""
     recorded = {unit.endpoint for unit in units if unit.is_recorded and unit.may_be_partner}
-    pairs = ((name, unit.endpoint) for name, ranking in _partners(units).items() for unit in ranking.conflicting)
-    return {pair_of(name, other) for name, other in pairs if other not in recorded}
+    pairs = set()
+    for name, ranking in _partners(units).items():
+        others = {unit.endpoint for unit in (*ranking.clashing, *ranking.conflicting)}
+        pairs |= {pair_of(name, other) for other in others - recorded}
+    return pairs
 
 
 def _firsts(units: Iterable[TracedUnit], count: int) -> list[TracedUnit]:
@@ -93,27 +99,94 @@ def _firsts(units: Iterable[TracedUnit], count: int) -> list[TracedUnit]:
 
 
 class _Ranking(NamedTuple):
-    """One unit of each unaffected endpoint, the most promising partner first."""
+    """The possible partners of an endpoint, the most promising first. Each endpoint is in one of the lists."""
 
+    clashing: list[TracedUnit]
+    """An endpoint has several units here if they clash in different ways, as when each sets another column."""
     conflicting: list[TracedUnit]
+    """Those with only a conflict of tables."""
     others: list[TracedUnit]
+
+    def best(self, count: int) -> list[TracedUnit]:
+        """Return all that clash, and fill up to ``count`` endpoints with those that may conflict."""
+        found = len({unit.endpoint for unit in self.clashing})
+        conflicting = self.conflicting[: max(count - found, 0)]
+        others = self.others[: max(MIN_PARTNERS - found - len(conflicting), 0)]
+        return [*self.clashing, *conflicting, *others]
+
+
+class _Claims(NamedTuple):
+    """The columns and the locks of a unit."""
+
+    unit: TracedUnit
+    columns: set[Column]
+    """Those that it sets. A deletion has ``ANY_COLUMN``."""
+    locked: set[str]
+    """The tables in which it asks for a lock."""
+    lock_orders: set[tuple[str, str]]
+
+    @classmethod
+    def of(cls, unit: TracedUnit, routine: set[Assignment | Use]) -> Self:
+        """Return the claims of a unit, without the statements of ``routine``."""
+        locks = [each for each in unit.locks if each.table and each not in routine]
+        columns = {(each.table, each.column) for each in unit.assignments - routine}
+        columns |= {(each.table.lower(), ANY_COLUMN) for each in locks if each.verb is Verb.DELETE}
+        locked = {each.table.lower() for each in locks if each.verb is Verb.SELECT}
+        in_order = dict.fromkeys(each.table.lower() for each in locks)
+        return cls(unit, columns, locked, set(combinations(in_order, 2)))
 
 
 def _partners(units: Sequence[TracedUnit]) -> dict[str, _Ranking]:
     """Return the possible partners of each affected endpoint."""
-    candidates = _firsts((unit for unit in units if unit.may_be_partner and unit.is_affected), 1)
+    # A middleware that sets `last_seen` even for a GET would make all endpoints clash.
+    routine = {each for unit in units if unit.is_meant_to_read for each in (*unit.assignments, *unit.writes)}
+    affected = _firsts((unit for unit in units if unit.may_be_partner and unit.is_affected), 1)
     unaffected = _firsts((unit for unit in units if unit.may_be_partner and not unit.is_affected), 1)
+    claims = [_Claims.of(unit, routine) for unit in unaffected]
     positions = {unit.test: position for position, unit in enumerate(units)}
     rankings = {}
-    for own in _grouped(candidates, lambda unit: unit.endpoint):
-        others = [unit for unit in unaffected if unit.endpoint != own[0].endpoint]
-        others.sort(key=lambda unit: abs(positions[unit.test] - positions[own[0].test]))
-        scores = {unit: max(_conflict(each, unit) for each in own) for unit in others}
-        others.sort(key=scores.__getitem__, reverse=True)
-        best = [first for first, *_ in _grouped(others, lambda unit: unit.endpoint)]
-        conflicting = [unit for unit in best if any(scores[unit])]
-        rankings[own[0].endpoint] = _Ranking(conflicting, best[len(conflicting) :])
+    for own in _grouped(affected, lambda unit: unit.endpoint):
+        others = [each for each in claims if each.unit.endpoint != own[0].endpoint]
+        others.sort(key=lambda each: abs(positions[each.unit.test] - positions[own[0].test]))
+        rankings[own[0].endpoint] = _ranked([_Claims.of(unit, routine) for unit in own], others)
     return rankings
+
+
+def _ranked(own: Sequence[_Claims], others: Sequence[_Claims]) -> _Ranking:
+    """Rank the partners for the units of one endpoint. Equals stay in their order."""
+    scored = [(max(_conflict(each.unit, other.unit) for each in own), other) for other in others]
+    scored.sort(key=lambda entry: entry[0], reverse=True)
+    clashing = []
+    clashes: dict[str, set[Hashable]] = {}
+    for _, other in scored:
+        subjects = {subject for each in own for subject in (*_clashes(each, other), *_clashes(other, each))}
+        if subjects - clashes.get(other.unit.endpoint, set()):
+            clashes.setdefault(other.unit.endpoint, set()).update(subjects)
+            clashing.append(other.unit)
+
+    ranking = _Ranking(clashing, [], [])
+    endpoints = set(clashes)
+    for score, other in scored:
+        if other.unit.endpoint not in endpoints:
+            endpoints.add(other.unit.endpoint)
+            (ranking.conflicting if any(score) else ranking.others).append(other.unit)
+    return ranking
+
+
+def _clashes(ours: _Claims, theirs: _Claims) -> Iterator[Hashable]:
+    """Yield the columns that both set, the tables that they lock in opposite orders, and the locks that matter to both.
+
+    A ``save()`` of a whole row clashes with any update of its table, but one with ``update_fields`` with few. A view
+    that locks an account and adds a payment clashes with one that reads that account, and adds or counts payments.
+    """
+    for table, column in ours.columns:
+        if (table, column) in theirs.columns or (table, ANY_COLUMN) in theirs.columns:
+            yield "column", table, column
+    for held, wanted in ours.lock_orders:
+        if (wanted, held) in theirs.lock_orders:
+            yield "order", held, wanted
+    if ours.locked and any(_conflict(ours.unit, theirs.unit)):
+        yield from (("lock", table) for table in ours.locked & theirs.unit.tables)
 
 
 def _conflict(one: TracedUnit, other: TracedUnit) -> tuple[int, int, bool]:
