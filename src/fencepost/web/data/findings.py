@@ -68,6 +68,8 @@ class Trail:
     """A hash that tells two races of these functions apart."""
     former_hash: str = ""
     """The one hash that release 0.10 has stored in place of these."""
+    former: "Trail | None" = None
+    """The trail that release 0.11 has stored, if it has blamed other steps."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.base.call_sites import CallStack
 from fencepost.base.text import one_line
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
@@ -11,7 +12,7 @@ from fencepost.findings.secrets import Secrets
 from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import ExecutionVerdict, Problem
 from fencepost.races.statements import Statement
-from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario
+from fencepost.web.data.findings import Consequence, Finding, FormerIdentity, Scenario, Trail
 from fencepost.web.data.recordings import SESSION_TABLES, RecordedUnit
 from fencepost.web.data.units import Delivery, Retry
 from fencepost.web.data.writes import DirectCall, Use
@@ -283,14 +284,7 @@ def _finding(
     window: ReadWindow | None = None,
 ) -> Finding:
     stale_read = _innermost_line(window.read) if window else None
-    actions = (window.alone if window else run).execution.actions
-    stacks = [action.request.stack for action in actions if action.request]
-    if window is None:
-        trail = trail_of(diagnostic.location, stacks)
-    else:
-        read = window.read
-        steps = {"read": read.request.stack, "act": window.act.stack}
-        trail = trail_of(diagnostic.location, stacks, **steps, tables=read.effects.tables)
+    trail = _trail_of_window(window) if window else trail_of(diagnostic.location, _stacks_of(run))
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -309,6 +303,17 @@ def _finding(
         trail=trail,
         schedule=run.execution.schedule,
     )
+
+
+def _trail_of_window(window: ReadWindow) -> Trail:
+    read = window.read
+    steps = {"read": read.request.stack, "act": window.act.stack}
+    trail = trail_of(window.place.location, _stacks_of(window.alone), **steps, tables=read.effects.tables)
+    return replace(trail, former=_trail_of_window(window.former)) if window.former else trail
+
+
+def _stacks_of(run: RequestRun) -> list[CallStack]:
+    return [action.request.stack for action in run.execution.actions if action.request]
 
 
 def _kind_of_race(race: HarmfulRace, conclusion: Conclusion) -> Kind:

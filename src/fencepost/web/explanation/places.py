@@ -11,13 +11,21 @@ reads the row again. Or it may only check a permission, and call a service that 
 same, but only the first view loses an update if the other request runs between the two reads. So the *stale read* is
 the earliest one after which the other request must run for the harm to show, and a few more runs find it.
 
+A lock may keep the other request out after each read, and still end too early::
+
+    card = use_ride(number)  # locks the row, changes it, and commits
+    card.save()  # writes the same values again
+
+Then the search begins at the other end: with the last write before which the other request can run and the harm shows.
+The stale read is the last one before that write.
+
 Of two different requests, each may have such a read, since a lock does not keep out a request that never asks for it.
 The one to fix is the one without the lock.
 """
 
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from fencepost.base.call_sites import CallStack
@@ -29,8 +37,10 @@ from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import Schedule
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import SESSION_TABLES
+from fencepost.web.data.writes import assigned_columns
 from fencepost.web.execution.actors import CACHED_FOR_GOOD, ActorPart
 from fencepost.web.execution.call_sites import application_sites, definition_of, is_in_library, without_overrides
+from fencepost.web.execution.changes import ChangeType, column_of, without_times
 from fencepost.web.execution.testbed import RequestRun, queried_by
 from fencepost.web.explanation.blame import Lines, responsible_lines
 from fencepost.web.replay.messages import EffectKind
@@ -38,7 +48,7 @@ from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.triage.failures import LockOrder, locked_by
-from fencepost.web.triage.harm import Harm
+from fencepost.web.triage.harm import Harm, Judgment
 from fencepost.web.triage.races import judge_race
 
 MAX_STRETCHES = 8
@@ -78,11 +88,18 @@ class ReadWindow:
     read: Statement
     act: SoloStep
     place: FixSite
+    former: "ReadWindow | None" = None
+    """The window that release 0.11 has chosen in place of this one."""
 
     @property
     def schedule(self) -> Schedule:
         """The schedule in which the other request runs right after the read."""
         return (self.actor,) * (self.read.ended + 1) + (1 - self.actor,)
+
+    @property
+    def schedule_before_act(self) -> Schedule:
+        """The schedule in which the other request runs right before the act."""
+        return (self.actor,) * self.act.index + (1 - self.actor,)
 
     @property
     def held_locks(self) -> list[Statement]:
@@ -115,25 +132,37 @@ def find_window(race: HarmfulRace, scenario: Scenario, parts: Sequence[ActorPart
     windows = [window for stretch in stretches for window in stretch]
     testbed = race.run.testbed
 
-    def does_harm(window: ReadWindow) -> bool:
-        judgment = judge_race(testbed.run(*parts, schedule=window.schedule), race.baseline, scenario)
-        if not isinstance(judgment, Harm) or judgment.subject != race.harm.subject:
-            return False
-        if race.harm.symptom is Symptom.LOST_UPDATE and race.harm.affects.isdisjoint(judgment.affects):
-            return False  # that is the update of another column
-        return race.harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
+    def does_harm(schedule: Schedule) -> bool:
+        return _is_same_harm(judge_race(testbed.run(*parts, schedule=schedule), race.baseline, scenario), race.harm)
 
     stale: list[ReadWindow] = []
     if len({window.place for window in windows}) > 1:
         with testbed.surviving_obstacle(parts):
             for stretch in stretches:
-                if earliest := earliest_harmful(stretch, does_harm):
+                if earliest := earliest_harmful(stretch, lambda window: does_harm(window.schedule)):
                     stale.append(earliest)
                     if not earliest.held_locks:
-                        break
+                        return earliest
     # There is none if the harm takes more than one preemption, or if there is nothing to choose.
     of_subject = [window for window in windows if race.harm.subject in window.read.effects.tables]
-    return min(stale or of_subject or windows, key=_protection, default=None)
+    guess = min(stale or of_subject or windows, key=_protection, default=None)
+
+    to_writes = [each for actor in actors for each in _windows_to_writes(race, actor)[:MAX_STRETCHES]]
+    if guess is None or all(window.place == guess.place for window in to_writes):
+        return guess
+    late = None
+    with testbed.ignoring_obstacle(parts):
+        if guess.held_locks or not does_harm(guess.schedule):
+            late = next((window for window in to_writes if does_harm(window.schedule_before_act)), None)
+    return replace(late, former=guess) if late else guess
+
+
+def _is_same_harm(judgment: Judgment, harm: Harm) -> bool:
+    if not isinstance(judgment, Harm) or judgment.subject != harm.subject:
+        return False
+    if harm.symptom is Symptom.LOST_UPDATE and harm.affects.isdisjoint(judgment.affects):
+        return False  # that is the update of another column
+    return harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
 
 
 def earliest_harmful(stretch: Sequence[_T], does_harm: Callable[[_T], bool]) -> _T | None:
@@ -316,10 +345,39 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[ReadWindow]:
             # A check is safe once it is atomic with the write that makes it fail for the next request.
             closing = [each for each in data_writes(alone) if each.effects.written_tables & tables]
             later = [SoloStep.of(each) for each in closing if each.began > read.began] or later
-        act = later[0]
-        labels = (f"reads {_main_table(tables, harm)}", _describe_step(act, harm))
-        lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
-        yield ReadWindow(actor, alone, read, act, _place(lines, labels, alone))
+        yield _window(race, actor, read, later[0], tables)
+
+
+def _windows_to_writes(race: HarmfulRace, actor: int) -> list[ReadWindow]:
+    """Return a window for each write that no lock joins to the last read before it, the last write first.
+
+    It takes an update of a wrong column, or the act of that read. Of the writes of a loop, only the first one counts.
+    """
+    harm, alone = race.harm, race.baseline.alone[actor]
+    changes = harm.extra + harm.missing
+    updates = [each for each in without_times(changes) or changes if each.verb is ChangeType.UPDATE]
+    wrong_columns = {column_of(each.column) for each in updates if each.table == harm.subject}
+    windows = [each for each in _windows(race, actor) if harm.subject in each.read.effects.tables]
+    found: dict[CallStack, ReadWindow] = {}
+    for write in data_writes(alone):
+        earlier = [each for each in windows if each.read.began < write.began]
+        if not earlier or harm.subject not in write.effects.written_tables:
+            continue
+        if wrong_columns:
+            may_do_harm = not wrong_columns.isdisjoint(assigned_columns(write.request.text))
+        else:
+            may_do_harm = write is earlier[-1].act.statement
+        window = _window(race, actor, earlier[-1].read, SoloStep.of(write), {harm.subject})
+        if may_do_harm and not window.held_locks:
+            found.setdefault(write.request.stack, window)
+    return list(reversed(found.values()))
+
+
+def _window(race: HarmfulRace, actor: int, read: Statement, act: SoloStep, tables: Collection[str]) -> ReadWindow:
+    alone = race.baseline.alone[actor]
+    labels = (f"reads {_main_table(tables, race.harm)}", _describe_step(act, race.harm))
+    lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
+    return ReadWindow(actor, alone, read, act, _place(lines, labels, alone))
 
 
 def _describe_step(step: SoloStep, harm: Harm) -> str:
