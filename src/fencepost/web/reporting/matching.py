@@ -26,6 +26,7 @@ that its finding no longer gets. It must go on accepting that finding, or an upg
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.base.text import listed
 from fencepost.findings.accepted import AcceptedFinding, Key, place_of
@@ -210,6 +211,8 @@ def _is_on_trail(finding: Finding, entry: AcceptedFinding) -> bool:
     The last lets the blame move. With one row, the stale read of a loop may look like that of the helper within it.
     """
     trail = finding.trail
+    if trail.former and _is_on_trail(replace(finding, trail=trail.former), entry):
+        return True
     if trail.former_hash in entry.fingerprints:
         return True
     is_same_race = trail.first_step in entry.fingerprints or not finding.affects.isdisjoint(entry.affects)
