@@ -111,19 +111,44 @@ def test_one_fix_is_one_finding(findings, functions):
         assert found == [set(each) for each in functions]
 
 
-def test_only_the_worst_errors_have_a_timeline_and_a_note_has_one_line_for_its_function():
+def test_only_the_worst_errors_have_a_timeline_and_the_notes_of_one_kind_have_one_line():
     errors = [race(f"e{number}", evidence=Evidence.WRONG_VALUE, background=["B is a copy"]) for number in range(12)]
     names = ["e0", *(f"n{number}" for number in range(25))]
     notes = [make(name, subject="tag", rule=Rule.NO_EVIDENCE) for name in names for make in (race, crash)]
     results = results_of(*errors, *notes)
     quiet, verbose = (text_of(report_of(results, verbose=each), width=120) for each in (False, True))
-    assert [quiet.count(text) for text in ("error[", "reproduce:", "request A", "note[")] == [12, 12, 3, 25]
-    assert "\nnote[lost-update]: shop/views.py:17 in n0: POST /n0 shows lost-update (and 1 more note)\n" in quiet
+    assert [quiet.count(text) for text in ("error[", "reproduce:", "request A", "note[")] == [12, 12, 3, 1]
+    assert (
+        "\nnote[lost-update]: shop/views.py:17 in n0: POST /n0 shows lost-update; likewise at POST /n1, POST /n10, "
+        "POST /n11 and 21\n  more (and 25 more notes)\n"
+    ) in quiet
     assert "  also: a note: POST /e0 shows lost-update (and 1 more note)\n" in quiet
     assert "12 new findings, 25 notes" in quiet
     assert verbose.count("request A") == len(results.findings)
     for detail in ("wrong-value", "B is a copy"):
         assert [detail in text for text in (quiet, verbose, page.render(report_of(results)))] == [False, True, True]
+
+
+def test_a_note_has_one_line_for_its_function_unless_many_have_its_kind():
+    def note(name, *arguments, **changes):
+        return race(name, *arguments, **{"subject": name, "rule": Rule.NO_EVIDENCE} | changes)
+
+    notes = [
+        *(note(name) for name in ("a", "b", "c", "changed")),
+        *(note(name, Symptom.ACCEPTED_TWICE) for name in "de"),
+        crash("d", rule=Rule.NO_EVIDENCE),
+        note("f", rule=Rule.MOCKED_LOCK),
+        note("g", scenario=Scenario.PAIR, endpoints=["POST /g", "DELETE /g"]),
+    ]
+    report = report_of(results_of(*notes, edits=Edits(functions={"shop/views.py::changed"})), revision="main")
+    assert [line.partition(" in ")[2] for line in text_of(report).splitlines() if line.startswith("note[")] == [
+        "changed: POST /changed shows lost-update",
+        "d: POST /d shows accepted-twice (and 1 more note)",
+        "e: POST /e shows accepted-twice",
+        "a: POST /a shows lost-update; likewise at POST /b and POST /c",
+        "f: POST /f shows lost-update",
+        "g: POST /g shows lost-update",
+    ]
 
 
 def test_the_line_of_a_function_goes_to_its_worst_note_and_is_never_cut_off():

@@ -121,6 +121,12 @@ def function_of(finding: Finding) -> Hashable:
     return (location.path, location.function) if location else finding.endpoints[0]
 
 
+def kind_of(finding: Finding) -> Hashable:
+    """Return a key that is equal for findings which differ only in their functions, endpoints and tables."""
+    occasion = hazard_of(finding.scenario), len(finding.endpoints)
+    return finding.symptom, finding.rule, finding.evidence, finding.diagnostic.kind, occasion
+
+
 def key_of(finding: Finding, root: Path) -> Key:
     """Return the key that identifies a finding from one run to the next.
 

@@ -1,6 +1,7 @@
 """The section at the end of pytest's output."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from rich.text import Text
@@ -12,7 +13,7 @@ from fencepost.findings.layout import INDENT, Level, Remark, compact_lines, diag
 from fencepost.findings.paths import relative_path
 from fencepost.web.data.findings import Finding
 from fencepost.web.reporting import page
-from fencepost.web.reporting.causes import Cause
+from fencepost.web.reporting.causes import Cause, kind_of
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
 from fencepost.web.reporting.durations import describe_durations
 from fencepost.web.reporting.presentation import (
@@ -33,6 +34,8 @@ from fencepost.web.reporting.report import Report, abridged
 
 MAX_REASONS = 8
 MAX_TIMELINES = 3
+MAX_NOTES_OF_A_KIND = 2
+"""How many functions with the same kind of note get a line each. Any more share one."""
 LABEL_WIDTH = len("examined: ")
 
 
@@ -77,12 +80,7 @@ def _short_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
         yield _short_lines(report, cause, width, has_timeline=True)
     others = errors[MAX_TIMELINES:]
     yield [line for cause in others for line in _short_lines(report, cause, width, has_timeline=False)]
-    yield [
-        line
-        for cause in _not_shown(report.notes, report)
-        if cause.worst.is_listed
-        for line in _note_lines(cause, width)
-    ]
+    yield [line for causes in _listed_notes(report) for line in _note_lines(causes, width)]
 
 
 def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timeline: bool) -> list[Text]:
@@ -93,11 +91,30 @@ def _short_lines(report: Report, cause: Cause, width: int | None, *, has_timelin
     return lines + _reproduction_lines(report, finding, has_file=has_timeline)
 
 
-def _note_lines(cause: Cause, width: int | None) -> list[Text]:
-    """Return the worst note of a function. It is never cut off, since its consequence comes last."""
-    finding = cause.worst
+def _listed_notes(report: Report) -> list[list[Cause]]:
+    """Return the functions that share each line, as when many views inherit one race from a library.
+
+    A note in code that a pull request has changed never goes into the line of an old one.
+    """
+    causes = [cause for cause in _not_shown(report.notes, report) if cause.worst.is_listed]
+    kinds = {cause: (kind_of(cause.worst), report.is_changed(cause)) for cause in causes}
+    counts = Counter(kinds.values())
+    lines: dict[Hashable, list[Cause]] = {}
+    for cause, kind in kinds.items():
+        lines.setdefault(kind if counts[kind] > MAX_NOTES_OF_A_KIND else cause, []).append(cause)
+    return list(lines.values())
+
+
+def _note_lines(causes: Sequence[Cause], width: int | None) -> list[Text]:
+    """Return the worst note of these functions. It is never cut off, since its consequence comes last."""
+    first, *alike = causes
+    finding = first.worst
     label = f"{Level.NOTE}[{finding.symptom}]:"
-    text = f"{label} {place_of(finding)}: {one_line(finding.diagnostic.message)}{count_of_others(cause.parts)}"
+    text = f"{label} {place_of(finding)}: {one_line(finding.diagnostic.message)}"
+    if alike:
+        endpoints = list(dict.fromkeys(one_line(cause.worst.guilty[0]) for cause in alike))
+        text += f"; likewise at {abridged(endpoints)}"
+    text += count_of_others([finding, *(part for cause in causes for part in cause.parts[1:])])
     lines = [Text(line) for line in (styles.wrap(text, width, hanging_indent=len(INDENT)) if width else [text])]
     lines[0].stylize(Level.NOTE.style, 0, len(label))
     return lines
