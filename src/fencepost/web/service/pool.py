@@ -90,7 +90,7 @@ class Member:
     @cached_property
     def stakes(self) -> dict[Column, _Stake]:
         """What is lost with each value that it stores."""
-        stakes = {}
+        stakes: dict[Column, _Stake] = {}
         for (table, path), value in self.footprint.new_values.items():
             stake = _Stake.AMOUNT if NUMBER.fullmatch(value) else _Stake.DECISION
             if is_typed(path, value, self.recording.typed_words):

@@ -139,7 +139,10 @@ class _Claims(NamedTuple):
 def _partners(units: Sequence[TracedUnit]) -> dict[str, _Ranking]:
     """Return the possible partners of each affected endpoint."""
     # A middleware that sets `last_seen` even for a GET would make all endpoints clash.
-    routine = {each for unit in units if unit.is_meant_to_read for each in (*unit.assignments, *unit.writes)}
+    routine: set[Assignment | Use] = set()
+    for unit in units:
+        if unit.is_meant_to_read:
+            routine.update(unit.assignments, unit.writes)
     affected = _firsts((unit for unit in units if unit.may_be_partner and unit.is_affected), 1)
     unaffected = _firsts((unit for unit in units if unit.may_be_partner and not unit.is_affected), 1)
     claims = [_Claims.of(unit, routine) for unit in unaffected]
