@@ -45,6 +45,12 @@ _VIEW_REGISTRATIONS = (
 _SUBSCRIPTIONS = frozenset({"connect", "listen", "listens_for", "receiver"})
 _MODEL_HOOKS = frozenset({"aclean", "adelete", "asave", "clean", "delete", "get_absolute_url", "save"})
 """The methods that Django calls on a model, and that need not call ``super``."""
+_SAVING_METHODS = frozenset(
+    {"acreate", "aget_or_create", "asave", "aupdate_or_create", "create", "get_or_create", "update_or_create"}
+)
+"""The methods of Django that call ``save``."""
+_LOOKUPS = frozenset({"__import__", "get_model", "import_module", "import_string"})
+_ANY_MODEL = frozenset({"__subclasses__", "GenericForeignKey", "content_object", "get_models", "model_class"})
 _SETTINGS_LOADERS = ("config_from_object", "from_object", "from_pyfile")
 """The methods with which Flask and Celery read their settings from a module that a string names."""
 _REVERSE_NAME_KEYWORDS = ("back_populates", "backref", "related_name")
@@ -87,6 +93,22 @@ def only_wraps(decorator: ast.expr, definition: Definition, references: Referenc
     return _takes_request(definition) and "." not in _callee_of(decorator) and not senders_of(decorator)
 
 
+def is_hook(function: Definition, references: References) -> bool:
+    """Return whether a function may be registered to run for any request, as with ``@app.before_request``."""
+    decorators = [each for each in registering_decorators(function) if not senders_of(each)]
+    if all(only_wraps(each, function, references) for each in decorators):
+        return False
+    return not (is_task(function) or names_in_templates(function) or is_view(function, references.users_of(function)))
+
+
+def hooks_in(statement: Definition, references: References) -> list[Definition]:
+    """Return what a statement may register for any request, as ``app.add_middleware(Tenants)`` does."""
+    if is_view_registration(statement) or names_in_templates(statement) or senders_of(statement.node):
+        return []
+    code = (DefinitionKind.FUNCTION, DefinitionKind.CLASS)
+    return [each for each in references.used_by(statement) if each.kind in code]
+
+
 def is_view_registration(definition: Definition) -> bool:
     return definition.kind is DefinitionKind.STATEMENT and _registers_view(definition.node)
 
@@ -127,6 +149,35 @@ def is_model_hook(method: Definition) -> bool:
     return is_special or is_override or bool(registering_decorators(method))
 
 
+def hooks_called_by(attributes: set[str]) -> set[str]:
+    """Return the methods of a model that Django calls for these, as ``create()`` calls ``save()``."""
+    hooks = {"save"} if attributes & _SAVING_METHODS else set()
+    return hooks | {"delete"} if "adelete" in attributes else hooks
+
+
+def computes_names(definition: Definition) -> bool:
+    """Return whether a definition may yield any model or module, as ``apps.get_model(label)`` does."""
+    calls = [node for node in definition.nodes if isinstance(node, ast.Call) and last_name(node) in _LOOKUPS]
+    is_computed = any(not isinstance(each, ast.Constant) for call in calls for each in call.args)
+    return is_computed or bool(definition.names & _ANY_MODEL)
+
+
+def yields_subclasses(definition: Definition) -> bool:
+    """Return whether a part of a model lets its queries yield its subclasses, as ``polymorphic_on`` does."""
+    return any(re.search("polymorphic|inheritance", each.lower()) for each in definition.names | definition.strings)
+
+
+def is_user_model(model: Definition) -> bool:
+    """Return whether a library may give instances of a model to any request, as for a subclass of ``AbstractUser``."""
+    return model.name.endswith("User") or any("User" in name for name in model.names)
+
+
+def stored_in_request(definition: Definition) -> set[str]:
+    """Return the attributes that a definition sets for later code, as in ``request.shop = ...`` or ``g.shop = ...``."""
+    stores = [node for node in definition.nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)]
+    return {node.attr for node in stores if last_name(node.value) in ("g", "request", "state")}
+
+
 def reverse_names(model: Definition, members: Sequence[Definition]) -> set[str]:
     """Return the attributes through which other models yield instances of a model, such as ``order_set``."""
     keywords = [node for member in members for node in member.nodes if isinstance(node, ast.keyword)]
@@ -135,6 +186,21 @@ def reverse_names(model: Definition, members: Sequence[Definition]) -> set[str]:
     if any("OneToOneField" in member.names for member in members):
         implied.add(model.name.lower())
     return implied | strings_in(given)
+
+
+def all_reverse_names(model: Definition, parts: Sequence[Definition]) -> set[str]:
+    """Like ``reverse_names``, for the parts of a model and of its bases.
+
+    That adds ``place.restaurant`` for a subclass, a ``default_related_name``, and a name such as ``%(class)ss``.
+    """
+    name = model.name.lower()
+    given = reverse_names(model, parts)
+    for node in (node for part in parts for node in part.nodes):
+        if isinstance(node, ast.Assign) and last_name(node.targets[0]) == "default_related_name":
+            given |= strings_in([node.value])
+    label = module_of(model.file.partition("/models")[0]).name
+    filled = {re.sub(r"%\((class|model_name)\)s", name, text).replace("%(app_label)s", label) for text in given}
+    return {name, *filled}
 
 
 def is_migration(definitions: Sequence[Definition]) -> bool:
@@ -172,6 +238,14 @@ def is_fixture(definition: Definition) -> bool:
     decorators = [each for each in registering_decorators(definition) if last_name(each) == "fixture"]
     keywords = [node.arg for each in decorators for node in ast.walk(each) if isinstance(node, ast.keyword)]
     return bool(decorators) and "name" not in keywords
+
+
+def fixtures_of(definition: Definition) -> list[str]:
+    """Return the parameters of a test or a fixture."""
+    node = definition.node
+    if not isinstance(node, Function) or not (definition.name.startswith("test") or is_fixture(definition)):
+        return []
+    return [each.arg for each in (*node.args.args, *node.args.kwonlyargs)]
 
 
 def _takes_request(definition: Definition) -> bool:

@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from fencepost.web.recording.edits import conventions, files
+from fencepost.web.recording.edits.callees import callees_of
 from fencepost.web.recording.edits.definitions import (
     Definition,
     DefinitionKind,
@@ -123,7 +124,10 @@ class _Analysis:
         self._unit_functions = {path.replace(":", ".").rpartition(".")[2] for path in unit_functions}
         self._modules = Modules(tree.files)
         self._impact = Impact()
-        self._called_names: set[str] = set()
+        self._callers: dict[Definition, str] = {}
+        """The definitions of the application that have changed or may call changed code, each with an edit."""
+        self._sources: list[Definition] = []
+        """The other definitions that may pass instances of models to changed code."""
 
     def run(self) -> Impact:
         queue = deque(step for file in self._tree.changed if not files.is_inert(file) for step in self._edits_in(file))
@@ -134,6 +138,9 @@ class _Analysis:
                 seen.add(step.state)
                 is_test_code = self._is_test_code(step.definition.file)
                 queue += self._follow_test_code(step) if is_test_code else self._follow(step)
+        if self._callers:
+            sources = self._sources + self._preparing_requests()
+            self._impact.callees = callees_of(self._callers, sources, self._references)
         return self._impact
 
     @cached_property
@@ -212,8 +219,7 @@ class _Analysis:
             self._impact.code.setdefault(definition, str(step.edit))
             if not step.is_through_data:
                 self._impact.callers.add(definition)
-        if not step.is_through_data and definition.kind not in _DATA:
-            self._add_callees(definition, str(step.edit))
+        self._note_calls(step)
         match definition.kind:
             case DefinitionKind.FUNCTION | DefinitionKind.CLASS:
                 return step.to(self._callers_of(step))
@@ -226,13 +232,40 @@ class _Analysis:
             case DefinitionKind.TEMPLATE | DefinitionKind.ROUTE:
                 return step.to(self._references.users_of(definition))
 
-    def _add_callees(self, caller: Definition, edit: str) -> None:
-        pending = [caller]
-        for definition in pending:
-            for place, _ in definition.functions():
-                self._impact.callees.setdefault(place.partition("::")[2], edit)
-            pending += self._named(definition.names - self._called_names, *set(DefinitionKind).difference(_DATA))
-            self._called_names |= definition.names
+    def _note_calls(self, step: _Step) -> None:
+        """Keep a definition for the search of callees, as a caller or as a source of instances."""
+        definition = step.definition
+        if step.is_through_data or definition.kind in _DATA:
+            # An edited hook or mixin gets its instances from the users of its model. A field or a migration gets none.
+            if step.edit.kind not in (*_DATA, DefinitionKind.STATEMENT):
+                self._sources.append(definition)
+            return
+        self._callers.setdefault(definition, str(step.edit))
+        if step.is_former:  # its imports may be gone, so only the names are left of what it has used
+            namesakes = [each for each in self._references.named(definition.name) if each.file == definition.file]
+            removed = definition.names.difference(*(each.names for each in namesakes))
+            self._sources += self._named(removed, DefinitionKind.MODEL)
+            for callee in self._named(removed, DefinitionKind.FUNCTION, DefinitionKind.CLASS, DefinitionKind.VARIABLE):
+                self._callers.setdefault(callee, str(step.edit))
+
+    def _preparing_requests(self) -> list[Definition]:
+        """Return what may give an instance to any request: settings, hooks, what is registered on import, and users."""
+        references = self._references
+        found = []
+        for file, definitions in references.definitions.items():
+            if self._is_test_code(file):
+                continue
+            for each in definitions:
+                match each.kind:
+                    case DefinitionKind.VARIABLE if module_of(file) in self._settings_modules:
+                        found.append(each)
+                    case DefinitionKind.FUNCTION if conventions.is_hook(each, references):
+                        found.append(each)
+                    case DefinitionKind.MODEL if conventions.is_user_model(each):
+                        found.append(each)
+                    case DefinitionKind.STATEMENT:
+                        found += conventions.hooks_in(each, references)
+        return found
 
     def _callers_of(self, step: _Step) -> list[Definition]:
         definition = step.definition
@@ -265,7 +298,7 @@ class _Analysis:
         if definition.kind is DefinitionKind.MODEL:
             names = conventions.reverse_names(definition, references.members_of(definition))
             return users + references.with_attribute({definition.name, *names})
-        model = [each for each in references.definitions.get(definition.file, ()) if each.name == definition.owner]
+        model = references.owners_of(definition)
         if definition.kind is DefinitionKind.FIELD:
             return users if step.uses(DefinitionKind.MODEL) else model
         return model if conventions.is_model_hook(definition) else users
@@ -305,6 +338,8 @@ class _Analysis:
         """Like ``_follow``. This code needs no marks, since pytest tells which of it a test uses."""
         definition = step.definition
         is_from_application = step.used is not None and not self._is_test_code(step.used.file)
+        if step.used is not None and not (step.is_through_data or self._is_test_code(step.edit.file)):
+            self._sources.append(definition)
         if is_from_application and (step.is_through_data or step.uses(DefinitionKind.METHOD)):
             return []
         users = self._references.users_of(definition)

@@ -1,4 +1,4 @@
-"""Finds the definitions of a project that may refer to a given one.
+"""Finds the definitions of a project that may refer to a given one, and those to which it may refer.
 
 Scopes are ignored, and a member of a model is known only by its own name. That finds too many references, which is
 safe, and needs no knowledge of types.
@@ -55,6 +55,8 @@ class References:
         self._by_attribute: defaultdict[str, list[Definition]] = defaultdict(list)
         self._by_string: defaultdict[str, list[Definition]] = defaultdict(list)
         self._by_name: defaultdict[str, list[Definition]] = defaultdict(list)
+        self._meanings: defaultdict[_Symbol, list[Definition]] = defaultdict(list)
+        """The definitions for which a symbol may stand."""
 
         everything = self.of_kind(*DefinitionKind)
         for definition in everything:
@@ -74,6 +76,14 @@ class References:
 
     def members_of(self, model: Definition) -> list[Definition]:
         return [each for each in self.definitions.get(model.file, ()) if each.owner == model.name]
+
+    def owners_of(self, member: Definition) -> list[Definition]:
+        return [each for each in self.definitions.get(member.file, ()) if each.name == member.owner]
+
+    def used_by(self, user: Definition) -> list[Definition]:
+        """Return the definitions to which one may refer, other than the members of classes."""
+        symbols = {each._replace(name=_ANY) if each.name == _HELD else each for each in self._symbols_in(user)}
+        return _in_order(each for symbol in symbols for each in self._meanings.get(symbol, ()))
 
     def users_of(self, definition: Definition) -> list[Definition]:
         """Return the other definitions that may refer to one: by a variable, an attribute, or a path in a string."""
@@ -141,11 +151,15 @@ class References:
 
     def _add_mentions(self, definition: Definition) -> None:
         if definition.name and definition.kind is not DefinitionKind.IMPORT:
-            for name in {alias.name for alias in self._with_aliases(_symbol_of(definition))}:
+            aliases = self._with_aliases(_symbol_of(definition))
+            for name in {alias.name for alias in aliases}:
                 self._by_name[name].append(definition)
+            for alias in () if definition.owner else aliases:
+                self._meanings[alias].append(definition)
+                self._meanings[alias._replace(name=_ANY)].append(definition)
         for text in definition.strings:
             self._by_string[text].append(definition)
-        for name in set(_attributes_in(definition)):
+        for name in set(attributes_in(definition)):
             self._by_attribute[name].append(definition)
         if definition.kind is not DefinitionKind.TEMPLATE:  # that sees only the objects that it is given
             for symbol in set(self._symbols_in(definition)):
@@ -201,7 +215,8 @@ def _inspected_by(call: ast.Call) -> list[ast.expr]:
     return [*call.args, *(keyword.value for keyword in call.keywords)]
 
 
-def _attributes_in(definition: Definition) -> Iterator[str]:
+def attributes_in(definition: Definition) -> Iterator[str]:
+    """Yield the names of the attributes that a definition may use, even through a string."""
     is_class_attribute = bool(definition.owner) and not isinstance(definition.node, Function)
     if definition.kind is DefinitionKind.TEMPLATE or is_class_attribute:  # as in `url = property(_get_url)`
         yield from definition.names - {definition.name}
