@@ -53,6 +53,7 @@ def sources(seed):
         found.run.execution.schedule = generator.choices([0, 1], k=generator.randint(2, 90))
         found.twice.outlines = [text(), text()]
         found.baseline = mock.Mock(recording=recording, serial=[mock.Mock()], alone=[mock.Mock()])
+        found.baseline.literal = found.baseline
         found.baseline.accepted.return_value = [not probe or generator.choice([False, True]) for _ in parts]
         counts = mock.Mock(side_effect=either([2, 1, 1], [1, 0, 0]))
         with mock.patch.multiple(writer, find_probe=mock.Mock(return_value=probe), count_effects=counts):

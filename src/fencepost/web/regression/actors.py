@@ -26,7 +26,7 @@ class Result:
     response: str
     """The status, and where a redirect leads. After a crash, ``crashed``."""
     is_accepted: bool = field(compare=False)
-    """Whether it answers as the request does if it is accepted. A refusal may show only in the body."""
+    """Whether it answers as the request does by itself. A refusal may show only in the body."""
     error: str = field(compare=False)
     """The exception with which it has failed, if any."""
     was_rolled_back: bool = field(compare=False)
@@ -103,12 +103,12 @@ class Dispatcher:
 
     def _learn(self, request: RequestActor, *, after: RequestActor) -> None:
         part, testbed = request.part, request.alone.testbed
-        if self._answers[part].quiet_refusal or self._answers[part].later_outline:
+        if self._answers[part].quiet_refusal is not None:
             return
         with testbed.surviving_obstacle([after.part, part]):  # the test itself may never run these two in a row
             serial = testbed.run(after.part, part)
             again = partial(testbed.run_anew, part)
-            self._answers[part] = usual_answer(request.alone, again, other=after.alone, serial=serial, actor=1)
+            self._answers[part] = usual_answer(request.alone, again, other=after.alone, serial=serial, actor=1).literal
 
     def serve(self, request: RequestActor) -> Result:
         try:

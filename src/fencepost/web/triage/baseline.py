@@ -73,6 +73,11 @@ class UsualAnswer:
     is_success: bool = True
     """False if the caller gains nothing by it, as when a function switches off a dead feed and then raises."""
 
+    @property
+    def literal(self) -> "UsualAnswer":
+        """The answer without its other successes. Users keep regression tests whose ``is_accepted`` means this."""
+        return UsualAnswer(self.outline, self.quiet_refusal)
+
     def is_given_by(self, served: ActorResult) -> bool:
         if served.outline not in (self.outline, self.later_outline):
             return False
@@ -197,6 +202,11 @@ class SerialBaseline:
             with testbed.ignoring_obstacle([part]):
                 runs[part] = testbed.run(part, part)
         return runs
+
+    @property
+    def literal(self) -> "SerialBaseline":
+        """The baseline as a regression test sees it; see ``UsualAnswer.literal``."""
+        return replace(self, answers=[answer.literal for answer in self.answers])
 
     def refuses_repeat(self, actor: int) -> bool:
         """Return whether a request is refused if it follows itself."""

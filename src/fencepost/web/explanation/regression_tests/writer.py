@@ -20,6 +20,7 @@ from fencepost.web.scenarios.crashes import HarmfulCrash, correct_after_crash
 from fencepost.web.scenarios.early_starts import EarlyTask
 from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.rivals.contentions import Contention, scarce_name
+from fencepost.web.triage.baseline import SerialBaseline
 
 BUDGET = 100
 """The schedules of a regression test. Each costs two processes, so the default of ``race`` would take too long."""
@@ -108,8 +109,9 @@ class RegressionTestWriter:
         source.add_race(f"{', '.join(names)}, {arguments}")
 
     def _check_rows_of_race(self, source: Source, race: HarmfulRace, harmful: RunPlan, names: Sequence[str]) -> None:
-        accepted = sum(race.baseline.accepted(race.run))
-        orders = _correct_orders(race, accepted)
+        baseline = race.baseline.literal
+        accepted = sum(baseline.accepted(race.run))
+        orders = _correct_orders(baseline, accepted)
         if names[0] == names[1]:
             orders = list(dict.fromkeys((0,) * len(order) for order in orders))
         correct = [RunPlan([harmful.parts[actor] for actor in order]) for order in orders]
@@ -117,7 +119,7 @@ class RegressionTestWriter:
             query = source.add_probe(probe)
             serial = [[names[actor] for actor in order] for order in orders]
             _check_query(source, query, serial, "first, second", _CONDITIONS[accepted])
-        elif accepted == len(names) and race.baseline.refuses_second:
+        elif accepted == len(names) and baseline.refuses_second:
             source.begin_check("first, second")
             source.add_assertion(f"not ({_CONDITIONS[accepted]})", quoted("accepted twice"))
         else:
@@ -174,13 +176,13 @@ def _add_requests(source: Source, participants: Participants) -> list[str]:
     return [names[part.replayer] for part in participants.parts]
 
 
-def _correct_orders(race: HarmfulRace, accepted: int) -> list[Order]:
+def _correct_orders(baseline: SerialBaseline, accepted: int) -> list[Order]:
     """Return the serial runs that may explain a race in which so many requests are accepted."""
     both: list[Order] = [(0, 1), (1, 0)]
     if accepted == 0:
         return [()]
     if accepted == 1:
-        return [(0,), (1,), *(both if race.baseline.refuses_second else [])]
+        return [(0,), (1,), *(both if baseline.refuses_second else [])]
     return both
 
 
