@@ -4,6 +4,7 @@ pytest loads it in every project that has Fencepost installed. So it is outside 
 if the option is given or a test uses a fixture.
 """
 
+import argparse
 import os
 import shlex
 import sys
@@ -115,6 +116,7 @@ def add_options(add: Callable[..., object]) -> None:
         metavar="DIR",
         help="write the reports to this directory (default: fencepost-results)",
     )
+    add("--fencepost-respond-to", type=Path, help=argparse.SUPPRESS)  # for the run on the base revision
 
 
 def _add_ini_options(parser: pytest.Parser) -> None:
@@ -145,7 +147,8 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     if arguments.fencepost and _PlainImports not in sys.meta_path:
         sys.meta_path.insert(0, _PlainImports)
     _reject_values_taken_for_paths(early_config)
-    if arguments.fencepost and arguments.fencepost_changed is not None and not _platform_problem():
+    is_narrowed = arguments.fencepost_changed is not None and arguments.fencepost_respond_to is None
+    if arguments.fencepost and is_narrowed and not _platform_problem():
         from fencepost.web.plugin.changed import start_watching  # noqa: PLC0415 - see above
 
         start_watching(early_config, arguments.fencepost_changed)

@@ -32,6 +32,7 @@ class Level(StrEnum):
     WARNING = "warning"
     NOTE = "note"
     KNOWN = "known"
+    OLD = "old"
     ALSO = "also"
     """A further outcome of the finding above."""
 

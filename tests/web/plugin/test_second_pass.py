@@ -32,7 +32,8 @@ def pytest_sessionfinish():
     note("end")
 """
 CHANGED = "--fencepost-changed=HEAD"
-EDIT_TO_SERVE = ("kitchen.py", "pot.portions -= 1", "pot.portions += -1")
+SAFE_SERVE = ("kitchen.py", "pot.portions -= 1", "pot.portions = Pot.portions - 1")
+EDIT_TO_SERVE = ("kitchen.py", "pot.portions = Pot.portions - 1", "pot.portions -= 1")
 SERVE = "def test_serve(client):\n"
 
 
@@ -45,9 +46,13 @@ def kitchen(project):
 
 
 def pull_request(kitchen, edit, *earlier_edits):
-    kitchen.edit(earlier_edits)
+    kitchen.edit([SAFE_SERVE, *earlier_edits] if edit == EDIT_TO_SERVE else earlier_edits)
     commit_all(kitchen.directory)
     kitchen.edit([edit])
+
+
+def old_races(outcome):
+    return {each["location"]["function"] for each in outcome.report["findings"] if each["old"]}
 
 
 def events(kitchen):
@@ -131,7 +136,7 @@ def test_an_edit_that_turns_out_to_affect_everything_also_affects_the_earlier_te
     reads_menu = ("kitchen.py", "def show(key):\n", "def show(key):\n    open('menu.txt').close()\n")
     pull_request(kitchen, ("menu.txt", "old", "new"), reads_menu)
     outcome = kitchen.run(CHANGED, "-k", "serve or show")
-    assert (outcome.exit_status, outcome.report["changed"]["unaffected"]) == (1, [])
+    assert (outcome.exit_status, old_races(outcome), outcome.report["changed"]["unaffected"]) == (0, {"serve"}, [])
 
 
 RETRIES = """
@@ -251,7 +256,7 @@ def test_an_edit_that_one_process_uses_affects_the_tests_of_the_others(kitchen, 
     (kitchen.directory / edited).write_text("print('old')")
     pull_request(kitchen, (edited, "old", "new"), ("test_kitchen.py", SERVE, f"def test_idle(): ...\n{SERVE}"))
     outcome = kitchen.run(CHANGED, workers, "-k", "idle or serve")
-    assert (outcome.exit_status, outcome.examined) == (1, {"POST /pots/<int:key>/serve"})
+    assert (outcome.exit_status, old_races(outcome), outcome.examined) == (0, {"serve"}, {"POST /pots/<int:key>/serve"})
 
 
 def test_ctrl_c_tears_down_the_fixtures_of_the_second_pass_and_leaves_no_process(kitchen, listener):

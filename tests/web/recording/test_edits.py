@@ -129,7 +129,7 @@ def impact_in(directory, files):
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_text(source)
     changed = [name for name, source in files.items() if "new" in source]
-    return impact_of(EditedTree(directory, "", list(files), changed, added=()), ["test_*.py"])
+    return impact_of(EditedTree(directory, "", list(files), changed, former_modes={}), ["test_*.py"])
 
 
 def impact_of_new_credit(directory, files):

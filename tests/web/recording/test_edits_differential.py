@@ -239,3 +239,5 @@ def test_a_narrowed_run_finds_what_a_full_one_does(project, seed):
     assert findings_of(narrowed) == findings_of(full)
     assert narrowed.report["changed"]["reasons_for_all"] == []
     assert narrowed.examined == affected
+    old = {endpoint for each in narrowed.report["findings"] if each["old"] for endpoint in each["endpoints"]}
+    assert old & affected == {endpoint for endpoint in affected if endpoint.endswith("/other")}  # only its test is new

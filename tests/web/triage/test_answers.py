@@ -82,3 +82,10 @@ def test_the_surplus_row_of_a_failure_counts_only_if_it_has_an_amount(answer, am
     race = run_of([answer, answer], TAKEN, row, row)
     harm = Harm(Symptom.DUPLICATE_ROWS, "line", Counter([row]))
     assert (evidence.proof_of_race(harm, race, baseline, Scenario.DOUBLE_SUBMIT) is not None) == is_gain
+
+
+@pytest.mark.parametrize("case", SUCCESSES)
+def test_for_a_regression_test_only_the_first_answer_is_accepted(case):
+    once, twice = SUCCESSES[case]
+    answer = double_submit(once, twice).answers[1].literal
+    assert [answer.is_given_by(result) for result in twice.results] == [True, False]

@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Options
+from fencepost.web.plugin.base_revision.respondent import register_respondent
 from fencepost.web.plugin.changed import WATCH
 from fencepost.web.plugin.configuration import options_of, report_options_of
 from fencepost.web.plugin.recording import RecordingHooks
@@ -25,6 +26,7 @@ def register(config: pytest.Config) -> None:
     """
     resources = contextlib.ExitStack()
     config.add_cleanup(resources.close)
+    register_respondent(config)
     try:
         options = options_of(config)
         if worker_input := getattr(config, "workerinput", None):

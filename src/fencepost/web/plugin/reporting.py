@@ -1,6 +1,7 @@
 """The hooks of the main pytest process, which waits for the examination and reports on it."""
 
 import contextlib
+import time
 from collections.abc import Generator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
@@ -18,6 +19,8 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal, TestsEnded
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import UnitKind
+from fencepost.web.plugin.base_revision.inquiry import ask_base
+from fencepost.web.plugin.base_revision.respondent import RESPONDENT
 from fencepost.web.plugin.configuration import COMMAND, scope_of
 from fencepost.web.plugin.django_setup import django_setup_advice
 from fencepost.web.plugin.second_pass import SecondPass
@@ -44,6 +47,7 @@ class ReportingHooks:
         self.scope = scope_of(config)
         self.second_pass: SecondPass | None = None
         self._report: Report | None = None
+        self._started_s = time.monotonic()
 
     def wait_for_room(self) -> None:
         self._monitor.wait(Goal.ROOM)
@@ -138,6 +142,9 @@ class ReportingHooks:
             results.caveats.update(self._unmatched(results))
         if not self.scope.outcomes and COMMAND not in self._config.stash:
             report = replace(report, setup_advice=django_setup_advice(self._config))
+        if respondent := self._config.stash.get(RESPONDENT, None):
+            respondent.respond(report)
+        report = ask_base(self._config, report, time.monotonic() - self._started_s, self._monitor.say)
         if self._options.accept:
             report = accept_findings(report)
         return write_results(report)

@@ -84,6 +84,7 @@ def _finding(report: Report, finding: Finding) -> dict[str, Any]:
         "rule": finding.rule.code,
         "evidence": finding.evidence.code if finding.evidence else None,
         "accepted": report.acceptance.accepts(finding),
+        "old": report.is_old(finding),
         "key": _key(key_of(finding, report.scope.root)),
         "endpoints": [one_line(name) for name in finding.endpoints],
         "test": one_line(finding.test),

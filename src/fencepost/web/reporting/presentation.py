@@ -21,8 +21,11 @@ def remarks_of(report: Report, cause: Cause, finding: Finding, *, verbose: bool)
     others = [name for name in cause.endpoints if name not in finding.endpoints]
     if verbose and others and finding is cause.worst:
         notes.append(f"this finding also concerns {listed(others)}")
-    if not report.acceptance.accepts(finding) and (exposure := exposure_of(finding, report.results.edits)):
+    is_known = report.acceptance.accepts(finding) or report.is_old(finding)
+    if not is_known and (exposure := exposure_of(finding, report.results.edits)):
         notes.append(exposure)
+    if answer := report.answer_of_base(finding):
+        notes.append(answer.remark(str(report.options.revision)))
     if remark := report.acceptance.remark_on(finding):
         notes.append(remark)
     if not finding.is_harmful:
@@ -123,6 +126,8 @@ def place_of(finding: Finding) -> str:
 def describe_found(report: Report) -> str:
     """Return a phrase such as "2 new findings, 1 accepted, 3 notes"."""
     parts = [counted(len(report.failing), "new finding") if report.failing else "no new findings"]
+    if report.old:
+        parts.append(f"{len(report.old):,} old (on {report.options.revision}, too)")
     if report.accepted:
         parts.append(f"{len(report.accepted):,} accepted{_remark_on_former_entries(report)}")
     if report.notes:

@@ -7,12 +7,14 @@ from fencepost.web.data.results import Edits
 
 
 def is_in_changed_code(finding: Finding, edits: Edits) -> bool:
-    """Return whether the line to fix, or a line of the timeline, is in a changed function.
+    """Return whether the line to fix, or a line of the guilty request, is in a changed function.
 
     Only the name of the file counts, since the tests may run an installed copy.
     """
-    diagnostic = finding.diagnostic
-    locations = [diagnostic.location, finding.stale_read, *(entry.location for entry in finding.short_timeline)]
+    is_pair = len(finding.endpoints) > 1
+    innocent = [actor for actor, name in enumerate(finding.endpoints) if is_pair and name not in finding.guilty]
+    steps = [entry.location for entry in finding.short_timeline if entry.actor not in innocent]
+    locations = [finding.diagnostic.location, finding.stale_read, *finding.trail.functions, *steps]
     own = {f"{PurePath(each.path).name}::{each.function.replace('<locals>.', '')}" for each in locations if each}
     return any(PurePath(place).name in own for place in edits.functions)
 

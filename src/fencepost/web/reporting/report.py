@@ -16,6 +16,7 @@ from fencepost.web.data.obstacles import Tolerance, Unreached, WrongTypes
 from fencepost.web.data.options import EndpointFilter
 from fencepost.web.data.results import Results
 from fencepost.web.reporting.acceptance import Acceptance
+from fencepost.web.reporting.base_revision import Age, Answer, Harm
 from fencepost.web.reporting.causes import Cause, by_function, by_key, find_causes, joined_by_fix, key_of
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.pull_requests import is_in_changed_code
@@ -37,6 +38,10 @@ class RunnerCommand:
         names = (test.partition("::") for test in tests)
         paths = [relative_path(root / file) + separator + name for file, separator, name in names]
         return ["pytest", "--fencepost", *arguments, *paths]
+
+    def to_repeat(self, _tests: Sequence[str], arguments: Sequence[str], /) -> list[str]:
+        """Return the arguments of Python that run this very command again, given those that pytest has got."""
+        return ["-m", "pytest", *(each for each in arguments if each != "--")]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,6 +88,8 @@ class Report:
     """A message for each name that the user wants examined, but that the whole suite does not have."""
     setup_advice: str = ""
     """What may be the reason if no test has run."""
+    answers_of_base: Mapping[Harm, Answer] = field(default_factory=dict)
+    """Whether the revision of ``--fencepost-changed`` has each error that is not accepted."""
 
     @cached_property
     def reach(self) -> Reach:
@@ -98,20 +105,29 @@ class Report:
 
     @property
     def causes(self) -> list[Cause]:
-        return [*self.failing, *self.accepted, *self.notes]
+        return [*self.failing, *self.old, *self.accepted, *self.notes]
 
     @cached_property
     def failing(self) -> list[Cause]:
         """The causes that fail the run. Nothing accepted is part of them, so it cannot hide what is new.
 
-        Those that may be accepted races in a new guise come last. Otherwise those in changed code come first.
+        Those that are old, or may be accepted races in a new guise, come last. Otherwise those come first that the
+        pull request has caused: they are in changed code, or the base does not have them.
         """
 
         def rank(cause: Cause) -> tuple[bool, bool]:
-            return all(map(self.acceptance.may_know, filter(self.is_error, cause.findings))), not self.is_changed(cause)
+            errors = list(filter(self.is_error, cause.findings))
+            is_known = all(self.is_old(each) or self.acceptance.may_know(each) for each in errors)
+            is_new = any(self.answer_of_base(each) == Answer(Age.NEW) for each in errors)
+            return is_known, not (is_new or self.is_changed(cause))
 
         causes = find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
         return sorted(joined_by_fix(causes, self.results.fixes), key=rank)
+
+    @cached_property
+    def old(self) -> list[Cause]:
+        """The errors that do not fail the run, because its base revision has them, too."""
+        return find_causes(filter(self._is_excused, self.results.findings))
 
     @cached_property
     def accepted(self) -> list[Cause]:
@@ -126,6 +142,14 @@ class Report:
     def is_changed(self, cause: Cause) -> bool:
         """Return whether a cause is in code that differs from the revision of ``--fencepost-changed``."""
         return any(is_in_changed_code(finding, self.results.edits) for finding in cause.findings)
+
+    def answer_of_base(self, finding: Finding) -> Answer | None:
+        if not (self.answers_of_base and finding.is_harmful):
+            return None
+        return self.answers_of_base.get(Harm.of(finding, self.scope.root))
+
+    def is_old(self, finding: Finding) -> bool:
+        return self.answer_of_base(finding) == Answer(Age.OLD)
 
     def is_error(self, finding: Finding) -> bool:
         return finding.is_harmful or self.options.strict
@@ -201,7 +225,10 @@ class Report:
 
     @cached_property
     def _new(self) -> list[Finding]:
-        return [finding for finding in self.results.findings if not self.acceptance.accepts(finding)]
+        return [each for each in self.results.findings if not (self.acceptance.accepts(each) or self._is_excused(each))]
+
+    def _is_excused(self, finding: Finding) -> bool:
+        return self.is_old(finding) and not self.options.strict
 
     @property
     def _with_tests(self) -> list[Finding]:

@@ -80,6 +80,7 @@ def _short_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
         yield _short_lines(report, cause, width, has_timeline=True)
     others = errors[MAX_TIMELINES:]
     yield [line for cause in others for line in _short_lines(report, cause, width, has_timeline=False)]
+    yield [line for cause in report.old for line in _old_lines(cause, width)]
     yield [line for causes in _listed_notes(report) for line in _note_lines(causes, width)]
 
 
@@ -120,9 +121,15 @@ def _note_lines(causes: Sequence[Cause], width: int | None) -> list[Text]:
     return lines
 
 
+def _old_lines(cause: Cause, width: int | None) -> list[Text]:
+    return heading_lines(cause.worst.diagnostic, Level.OLD, width, code=cause.worst.symptom)
+
+
 def _full_findings(report: Report, width: int | None) -> Iterator[list[Text]]:
-    for cause in [*(report.newly_accepted or report.failing), *_not_shown(report.notes, report)]:
+    for cause in [*(report.newly_accepted or report.failing), *report.old, *_not_shown(report.notes, report)]:
         level = Level.ERROR if report.is_error(cause.worst) else Level.NOTE
+        if cause in report.old:
+            level = Level.OLD
         for finding in cause.parts:
             lines = diagnostic_lines(
                 _with_timeline(finding, finding.diagnostic.timeline),

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from _fencepost_pytest import add_options
+from fencepost.base.errors import ConfigError
 from fencepost.web.plugin.django_setup import RUNNER
 from fencepost.web.reporting.report import RunnerCommand
 
@@ -75,6 +76,12 @@ class ManageCommand(RunnerCommand):
             return ["python", "manage.py", "test", *labels, "--testrunner", RUNNER, *arguments]
         program = ["-m", "django"] if Path(self.argv[0]).match("django/__main__.py") else self.argv[:1]
         return ["python", *program, "test", *labels, *self._other_options(), *arguments]
+
+    def to_repeat(self, tests: Sequence[str], arguments: Sequence[str], /) -> list[str]:
+        """Raise ``ConfigError`` if that is not possible."""
+        if list(self.argv[1:2]) != ["test"]:
+            raise ConfigError("a script has started the tests, so the command is not known")
+        return self.for_tests(tests, Path(), [each for each in arguments if each.startswith("--fencepost-")])[1:]
 
     def _other_options(self) -> list[str]:
         """Return all options but Fencepost's. Any of them may decide what the project's runner sets up."""

@@ -8,17 +8,25 @@ import os
 import subprocess
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import StrEnum
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line
 
-_MODE_OF_NOTHING = "000000"
-_MODE_OF_LINK = "120000"
-_MODE_OF_SUBMODULE = "160000"
 _DIFF = ("-c", "diff.autoRefreshIndex=true", "diff", "--raw", "-z", "--no-renames", "--ignore-submodules=untracked")
 """The untracked files of a submodule do not count, since a test run leaves some there."""
 _VARIABLES_OF_HOOKS = ("GIT_DIR", "GIT_COMMON_DIR", "GIT_INDEX_FILE")
+
+
+class Mode(StrEnum):
+    """What a path is to Git."""
+
+    NOTHING = "000000"
+    REGULAR = "100644"
+    EXECUTABLE = "100755"
+    LINK = "120000"
+    SUBMODULE = "160000"
 
 
 @dataclass(frozen=True)
@@ -31,16 +39,22 @@ class WorkingTree:
     files: Sequence[str]
     """The files that Git does not ignore, the deleted ones, and the aliases."""
     changed: Sequence[str]
-    added: Collection[str]
-    """The changed files that the revision does not have."""
-    former_directories: Collection[str] = ()
-    """The changed files that were submodules at the revision, or links that may have led to a directory."""
+    former_modes: Mapping[str, Mode]
+    """What each changed file, other than an alias, is at the revision."""
+    ignored: Sequence[str] = ()
+    """The ignored files, and the directories that have nothing else."""
+    aliases: Collection[str] = ()
     originals: Mapping[str, str] = field(default_factory=dict)
     """The file for which each changed alias stands."""
 
+    def is_added(self, file: str) -> bool:
+        return self.former_modes.get(file) is Mode.NOTHING
+
     def is_directory(self, file: str) -> bool:
         """Return whether a changed file is or was a whole directory, whose content Git does not list."""
-        return file in self.former_directories or (self.root / file).is_dir()
+        path = self.root / file
+        former_mode = self.former_modes.get(file)
+        return path.is_dir() or former_mode is Mode.SUBMODULE or (former_mode is Mode.LINK and not path.is_file())
 
     def read(self, file: str) -> bytes:
         """Return the current content, which is empty for a deleted file."""
@@ -50,7 +64,7 @@ class WorkingTree:
     def read_old(self, file: str) -> bytes:
         """Return the content at the revision, which is empty for an added file and for a directory."""
         file = self.originals.get(file, file)
-        if file in self.added or self.is_directory(file):
+        if self.is_added(file) or self.is_directory(file):
             return b""
         return _git(self.root, "cat-file", "blob", f"{self.commit}:{file}")
 
@@ -64,8 +78,8 @@ def working_tree(revision: str, directory: Path) -> WorkingTree:
         raise ConfigError(
             f"--fencepost-changed: Git does not know the revision {revision!r}; in a shallow clone, fetch it first"
         ) from None
-    modes = _former_modes(root, commit)
-    changed = {*modes, *_hidden_edits(root)}
+    modes = dict(_hidden_edits(root)) | _former_modes(root, commit)
+    changed = set(modes)
     files = {*changed, *_list(root, "--recurse-submodules")}
     ignored = _list(root, "--others", "--ignored", "--exclude-standard", "--directory")  # `local.py` may be a link
     links = [each for each in (*files, *ignored) if os.path.islink(f"{root}/{each}")]
@@ -78,33 +92,30 @@ def working_tree(revision: str, directory: Path) -> WorkingTree:
         commit,
         sorted(files | aliases),
         sorted({*changed, *originals}),
-        added={file for file, mode in modes.items() if mode == _MODE_OF_NOTHING},
-        former_directories={file for file, mode in modes.items() if _may_have_been_directory(root / file, mode)},
+        modes,
+        ignored=ignored,
+        aliases=aliases - files,
         originals=originals,
     )
 
 
-def _former_modes(root: Path, commit: str) -> dict[str, str]:
+def _former_modes(root: Path, commit: str) -> dict[str, Mode]:
     """Return the mode that each changed file has at the revision."""
     fields = _fields(_git(root, *_DIFF, commit, "--"))  # such as `:100644 000000 5f1a 0000 D`, and then the name
-    modes = {name: header.removeprefix(":").split()[0] for header, name in zip(fields[::2], fields[1::2], strict=True)}
-    return dict.fromkeys(_list(root, "--others", "--exclude-standard"), _MODE_OF_NOTHING) | modes
+    modes = {name: Mode(header[1:7]) for header, name in zip(fields[::2], fields[1::2], strict=True)}
+    return dict.fromkeys(_list(root, "--others", "--exclude-standard"), Mode.NOTHING) | modes
 
 
-def _may_have_been_directory(path: Path, former_mode: str) -> bool:
-    return former_mode == _MODE_OF_SUBMODULE or (former_mode == _MODE_OF_LINK and not path.is_file())
-
-
-def _hidden_edits(root: Path) -> Iterator[str]:
+def _hidden_edits(root: Path) -> Iterator[tuple[str, Mode]]:
     """Yield the edited files that ``git diff`` does not read, because of ``assume-unchanged`` or ``skip-worktree``."""
     for entry in _list(root, "-v", "--stage"):
         header, _, file = entry.partition("\t")
         tag, mode, blob, _ = header.split()
         is_unread = tag.islower() or tag == "S"
-        if not is_unread or mode == _MODE_OF_LINK or not (root / file).is_file():
+        if not is_unread or mode == Mode.LINK or not (root / file).is_file():
             continue
         if _git(root, "hash-object", "--", file).decode().strip() != blob:
-            yield file
+            yield file, Mode(mode)
 
 
 def _aliases(root: Path, files: Collection[str], links: Sequence[str]) -> Iterator[str]:

@@ -1,0 +1,145 @@
+"""Tells the errors that a pull request has caused from those that its base revision has, too.
+
+``plugin/base_revision`` runs the tests of the errors on the base, which gives a ``Survey``. An error is *old* if the
+same endpoints do the same harm there. Anything less leaves it standing: a test that the base lacks, an obstacle, a
+column more, or a worse symptom.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from pathlib import Path
+from typing import Self
+
+from fencepost.base.text import listed, one_line
+from fencepost.findings.accepted import Key
+from fencepost.findings.kinds import Symptom
+from fencepost.web.data.findings import Finding
+from fencepost.web.data.results import Pair, Results, pair_of
+from fencepost.web.reporting.causes import key_of
+
+
+@dataclass(frozen=True, kw_only=True)
+class Harm:
+    """What an error does, and who does it, in terms that mean the same in another checkout."""
+
+    key: Key
+    symptom: Symptom
+    affects: frozenset[str]
+    endpoints: Pair
+    guilty: Pair
+    tests: frozenset[str]
+
+    @classmethod
+    def of(cls, finding: Finding, root: Path) -> Self:
+        return cls(
+            key=key_of(finding, root),
+            symptom=finding.symptom,
+            affects=finding.affects,
+            endpoints=pair_of(*finding.endpoints),
+            guilty=pair_of(*finding.guilty),
+            tests=frozenset(map(one_line, finding.tests)),
+        )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Survey:
+    """What a run on the base revision has tried and found."""
+
+    errors: Sequence[Harm] = ()
+    outcomes: Mapping[str, bool] = field(default_factory=dict)
+    """Whether each test that has run has passed."""
+    examined: Collection[str] = ()
+    """The endpoints that were examined without an obstacle."""
+    missed_pairs: Collection[Pair] = ()
+    problem: str = ""
+    """Why the whole run proves nothing, if it does not."""
+
+    @classmethod
+    def of(cls, results: Results, outcomes: Mapping[str, bool], root: Path) -> Self:
+        return cls(
+            errors=[Harm.of(each, root) for each in results.findings if each.is_harmful],
+            outcomes=outcomes,
+            examined={name for name, each in results.endpoints.items() if each.is_examined and not each.obstacles},
+            missed_pairs={*results.pairs.left_out, *results.pairs.unstaged},
+            problem="" if results.is_complete else "its examination has not ended",
+        )
+
+
+class Age(Enum):
+    OLD = auto()
+    NEW = auto()
+    UNKNOWN = auto()
+
+
+@dataclass(frozen=True)
+class Answer:
+    """Whether the base revision has an error."""
+
+    age: Age
+    reason: str = ""
+    """Why that is unknown."""
+
+    def remark(self, revision: str) -> str:
+        if self.age is Age.OLD:
+            return f"this error is old: the same requests show it on {revision}"
+        if self.age is Age.NEW:
+            return f"this error is new: the same tests do not show it on {revision}"
+        return f"{revision} could not show whether it has this error, too: {self.reason}"
+
+
+@dataclass(frozen=True)
+class Question:
+    """An error of the pull request, to be looked for on the base."""
+
+    harm: Harm
+    tests: frozenset[str]
+    """Its own tests, and those of the callers that may protect its function."""
+    places: frozenset[str]
+    """The functions in which the pull request has errors at the same endpoints."""
+
+    @classmethod
+    def about(cls, finding: Finding, results: Results, root: Path) -> Self:
+        harm = Harm.of(finding, root)
+        errors = [Harm.of(each, root) for each in results.findings if each.is_harmful]
+        places = frozenset(each.key.place for each in errors if each.endpoints == harm.endpoints)
+        return cls(harm, harm.tests | _tests_of_callers(finding, results), places)
+
+    def answer(self, survey: Survey) -> Answer:
+        harm = self.harm
+        if survey.problem:
+            return Answer(Age.UNKNOWN, survey.problem)
+        if failed := sorted(test for test in self.tests if survey.outcomes.get(test) is False):
+            return Answer(Age.UNKNOWN, f"{failed[0]} does not pass there")
+        if harm.affects <= {name for old in survey.errors if self._is_like(old) for name in old.affects}:
+            return Answer(Age.OLD)
+        if missing := sorted(harm.tests - survey.outcomes.keys()):
+            return Answer(Age.UNKNOWN, f"it has no {missing[0]}, or cannot import that")
+        if unexamined := [name for name in harm.endpoints if name not in survey.examined]:
+            return Answer(Age.UNKNOWN, f"it has no request to {listed(unexamined)} that can be examined")
+        if harm.endpoints in survey.missed_pairs:
+            return Answer(Age.UNKNOWN, "the two requests could not be raced there")
+        return Answer(Age.NEW)
+
+    def _is_like(self, old: Harm) -> bool:
+        """Return whether an error of the base is this one, apart from its columns.
+
+        The error may have moved, as into a new helper. But if it is still at its old place, this is a second one.
+        """
+        harm = self.harm
+        has_moved = old.key.place not in self.places and (old.tests, old.guilty) == (harm.tests, harm.guilty)
+        is_same_code = old.key.place == harm.key.place or has_moved
+        is_as_bad = old.symptom.rank <= harm.symptom.rank  # the worst symptom has the lowest rank
+        return is_same_code and is_as_bad and (old.endpoints, old.key.hazard) == (harm.endpoints, harm.key.hazard)
+
+
+def _tests_of_callers(finding: Finding, results: Results) -> set[str]:
+    """Return the tests that make the writes of a directly called function. On the base, their lock may dismiss it."""
+    uses = [use for call in finding.direct_calls for use in call.writes]
+    runs = [
+        run for run in results.examined_runs if any(use.is_part_of(each.use) for use in uses for each in run.writes)
+    ]
+    callers = {run.endpoint for run in runs}.difference(finding.endpoints)
+    return {
+        one_line(test) for name in callers & results.endpoints.keys() for test in results.endpoints[name].writing_tests
+    }
