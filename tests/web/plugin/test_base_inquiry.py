@@ -95,7 +95,7 @@ def test_the_runner_of_django_asks_the_base_with_its_own_options(project):
     desk = project("django_runner")
     desk.edit([("desk/views.py", 'F("visits") + 1', 'F("visits") + 1, balance=Card.objects.get().balance + 1')])
     commit_all(desk.directory)
-    desk.edit([("desk/views.py", "balance + 1", "balance + 2")])
+    desk.edit([("desk/views.py", "balance + 1", "balance - -1")])
     outcome = manage(desk, f"{RUNNER} --site north {CHANGED} {ALONE}")
     assert (outcome.exit_status, ages(outcome)) == (0, {("visit", True)})
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.findings.diagnostics import Entry, Location, Role
+from fencepost.findings.diagnostics import Difference, Entry, Location, Role
 from fencepost.findings.kinds import Symptom
 from fencepost.storage.sql.summary import Verb
-from fencepost.web.data.findings import Scenario
+from fencepost.web.data.findings import Consequence, Scenario
 from fencepost.web.data.obstacles import Blocked
 from fencepost.web.data.results import Edits, Pairs
 from fencepost.web.data.rules import Rule
@@ -91,6 +91,28 @@ def test_an_error_is_called_new_only_if_the_base_was_examined_for_it(error, chan
     found = answer(error, **changes)
     assert found.age is Age.UNKNOWN
     assert reason in found.reason
+
+
+def losing(amount, **changes):
+    error = race(consequence=Consequence.WRONG_NUMBER, **changes)
+    difference = Difference("product.stock is", "0", "a run without the race gives", (str(amount),))
+    return replace(error, diagnostic=replace(error.diagnostic, difference=difference))
+
+
+@pytest.mark.parametrize(
+    ("edited", "on_base", "age"),
+    [
+        ("buy", losing(25), Age.NEW),
+        ("buy", losing(30), Age.OLD),
+        ("buy", losing(25, test=OTHER_TEST), Age.OLD),
+        ("sell", losing(25), Age.OLD),
+    ],
+    ids=["other amount", "same amount", "other request", "unchanged code"],
+)
+def test_an_edit_that_changes_what_a_race_loses_has_a_part_in_it(edited, on_base, age):
+    results = results_of(losing(30), edits=Edits(functions={f"shop/views.py::{edited}"}))
+    survey = Survey.of(results_of(on_base), {TEST: True}, Path.cwd())
+    assert Question.about(losing(30), results, Path.cwd()).answer(survey).age is age
 
 
 def test_a_test_that_fails_on_the_base_excuses_nothing():

@@ -2,7 +2,7 @@
 
 ``plugin/base_revision`` runs the tests of the errors on the base, which gives a ``Survey``. An error is *old* if the
 same endpoints do the same harm there. Anything less leaves it standing: a test that the base lacks, an obstacle, a
-column more, or a worse symptom.
+column more, or a worse symptom. So does an edit to the racy code that changes the amount which goes wrong.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -14,9 +14,10 @@ from typing import Self
 from fencepost.base.text import listed, one_line
 from fencepost.findings.accepted import Key
 from fencepost.findings.kinds import Symptom
-from fencepost.web.data.findings import Finding
+from fencepost.web.data.findings import Consequence, Finding, Scenario
 from fencepost.web.data.results import Pair, Results, pair_of
 from fencepost.web.reporting.causes import key_of
+from fencepost.web.reporting.pull_requests import is_in_changed_code
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,9 +30,14 @@ class Harm:
     endpoints: Pair
     guilty: Pair
     tests: frozenset[str]
+    occasion: tuple[Scenario, str]
+    """The scenario, and how the requests were made to compete."""
+    amounts: tuple[str, ...]
+    """The wrong number and the right one, if the harm is a number."""
 
     @classmethod
     def of(cls, finding: Finding, root: Path) -> Self:
+        difference = finding.diagnostic.difference if finding.consequence is Consequence.WRONG_NUMBER else None
         return cls(
             key=key_of(finding, root),
             symptom=finding.symptom,
@@ -39,6 +45,8 @@ class Harm:
             endpoints=pair_of(*finding.endpoints),
             guilty=pair_of(*finding.guilty),
             tests=frozenset(map(one_line, finding.tests)),
+            occasion=(finding.scenario, finding.contention),
+            amounts=(difference.actual, *difference.expected) if difference else (),
         )
 
 
@@ -78,13 +86,14 @@ class Answer:
 
     age: Age
     reason: str = ""
-    """Why that is unknown."""
+    """Why that is unknown, or what the base shows in place of a new error."""
 
     def remark(self, revision: str) -> str:
         if self.age is Age.OLD:
             return f"this error is old: the same requests show it on {revision}"
         if self.age is Age.NEW:
-            return f"this error is new: the same tests do not show it on {revision}"
+            instead = f", but {self.reason}" if self.reason else ""
+            return f"this error is new: the same tests do not show it on {revision}{instead}"
         return f"{revision} could not show whether it has this error, too: {self.reason}"
 
 
@@ -97,13 +106,16 @@ class Question:
     """Its own tests, and those of the callers that may protect its function."""
     places: frozenset[str]
     """The functions in which the pull request has errors at the same endpoints."""
+    is_in_changed_code: bool
 
     @classmethod
     def about(cls, finding: Finding, results: Results, root: Path) -> Self:
         harm = Harm.of(finding, root)
         errors = [Harm.of(each, root) for each in results.findings if each.is_harmful]
         places = frozenset(each.key.place for each in errors if each.endpoints == harm.endpoints)
-        return cls(harm, harm.tests | _tests_of_callers(finding, results), places)
+        return cls(
+            harm, harm.tests | _tests_of_callers(finding, results), places, is_in_changed_code(finding, results.edits)
+        )
 
     def answer(self, survey: Survey) -> Answer:
         harm = self.harm
@@ -111,8 +123,9 @@ class Question:
             return Answer(Age.UNKNOWN, survey.problem)
         if failed := sorted(test for test in self.tests if survey.outcomes.get(test) is False):
             return Answer(Age.UNKNOWN, f"{failed[0]} does not pass there")
-        if harm.affects <= {name for old in survey.errors if self._is_like(old) for name in old.affects}:
-            return Answer(Age.OLD)
+        alike = list(filter(self._is_like, survey.errors))
+        if harm.affects <= {name for old in alike for name in old.affects}:
+            return Answer(Age.NEW, "one with other amounts") if self._has_changed_amounts(alike) else Answer(Age.OLD)
         if missing := sorted(harm.tests - survey.outcomes.keys()):
             return Answer(Age.UNKNOWN, f"it has no {missing[0]}, or cannot import that")
         if unexamined := [name for name in harm.endpoints if name not in survey.examined]:
@@ -120,6 +133,15 @@ class Question:
         if harm.endpoints in survey.missed_pairs:
             return Answer(Age.UNKNOWN, "the two requests could not be raced there")
         return Answer(Age.NEW)
+
+    def _has_changed_amounts(self, alike: Sequence[Harm]) -> bool:
+        """Return whether the edit has changed what the race loses, as from ``fine += 25`` to ``fine += 30``.
+
+        Only the same requests can show that. In unchanged code, other numbers come from the tests, or from chance.
+        """
+        harm = self.harm
+        amounts = {old.amounts for old in alike if (old.tests, old.occasion) == (harm.tests, harm.occasion)}
+        return self.is_in_changed_code and bool(harm.amounts and amounts) and harm.amounts not in amounts
 
     def _is_like(self, old: Harm) -> bool:
         """Return whether an error of the base is this one, apart from its columns.

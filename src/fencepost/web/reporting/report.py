@@ -118,7 +118,7 @@ class Report:
         def rank(cause: Cause) -> tuple[bool, bool]:
             errors = list(filter(self.is_error, cause.findings))
             is_known = all(self.is_old(each) or self.acceptance.may_know(each) for each in errors)
-            is_new = any(self.answer_of_base(each) == Answer(Age.NEW) for each in errors)
+            is_new = any(answer and answer.age is Age.NEW for answer in map(self.answer_of_base, errors))
             return is_known, not (is_new or self.is_changed(cause))
 
         causes = find_causes(filter(self.is_error, self._new), [each for each in self._new if not self.is_error(each)])
