@@ -80,6 +80,18 @@ def test_an_application_within_a_module_of_tests_is_not_taken_to_the_base(kitche
     assert (outcome.exit_status, ages(outcome)) == (1, {("order", False)})
 
 
+def test_the_base_leaves_the_log_file_alone(kitchen, tmp_path):
+    logs = "def test_serve(client):\n    __import__('logging').warning('in %s', __file__)\n"
+    kitchen.edit([("test_kitchen.py", "def test_serve(client):\n", logs)])
+    commit_all(kitchen.directory)
+    kitchen.edit([HARMLESS_EDIT])
+    outcome = kitchen.run(CHANGED, ALONE, "-k", "serve", f"--log-file={tmp_path}/tests.log")
+    assert (outcome.exit_status, ages(outcome)) == (0, {("serve", True)})
+    assert re.findall(r" in (\S+\.py)", (tmp_path / "tests.log").read_text()) == [
+        str(kitchen.directory / "test_kitchen.py")
+    ]
+
+
 def test_a_base_that_imports_the_checkout_excuses_nothing(kitchen):
     (kitchen.directory / "conftest.py").write_text(
         f"import sys; sys.path[:0] = [{str(kitchen.directory)!r}]; import kitchen"

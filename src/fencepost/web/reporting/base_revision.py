@@ -75,6 +75,8 @@ class Survey:
 
 
 class Age(Enum):
+    """Whether the base revision has an error: it does, it does not, or its run could not tell."""
+
     OLD = auto()
     NEW = auto()
     UNKNOWN = auto()

@@ -7,7 +7,8 @@ repeats the user's command in a ``checkout`` of the base, for only the tests of 
 Invariants
 ----------
 - Nothing here runs unless an error would fail the run.
-- The user's checkout and repository are only read.
+- Fencepost only reads the user's checkout and repository. A test may still reach them by a fixed path, or through a
+  variable that names an ignored directory which was too large to copy.
 - A run that has imported any code of the pull request, other than the tests that it was given, excuses nothing.
 - Whatever goes wrong, the errors stand.
 """

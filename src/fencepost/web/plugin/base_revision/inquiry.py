@@ -29,8 +29,10 @@ from fencepost.web.reporting.report import Report
 MIN_TIMEOUT_S = 300.0
 """A run may take this long, plus twice the time of the run that asks. A new test may hang on the old code."""
 TEARDOWN_TIMEOUT_S = 30.0
+"""How long an interrupted run may take to tear down its fixtures."""
 
 _MEASURING_VARIABLES = ("COVERAGE_", "COV_CORE_", "GITHUB_STEP_SUMMARY", "GITHUB_OUTPUT", "PYTEST_CURRENT_TEST")
+"""Prefixes of the variables that describe the asking run. With them, the base would add to its coverage and summary."""
 
 
 def ask_base(config: pytest.Config, report: Report, elapsed_s: float, say: Callable[[str], None]) -> Report:
@@ -50,6 +52,8 @@ def ask_base(config: pytest.Config, report: Report, elapsed_s: float, say: Calla
 
 
 class _Inquiry:
+    """The questions of one run to its base revision, and the answers so far."""
+
     def __init__(
         self,
         config: pytest.Config,
@@ -141,6 +145,8 @@ class _Inquiry:
         arguments += [f"--rootdir={config.rootpath.resolve()}", f"--basetemp={errand.directory / 'temporary'}"]
         if config.getoption("xmlpath", default=None):
             arguments.append(f"--junitxml={errand.directory / 'junit.xml'}")
+        if config.pluginmanager.has_plugin("logging-plugin"):  # it would truncate the user's log file
+            arguments.append(f"--log-file={errand.directory / 'log'}")
         if config.getoption("cov_source", default=None):
             arguments.append("--no-cov")
         if config.pluginmanager.has_plugin("cacheprovider"):

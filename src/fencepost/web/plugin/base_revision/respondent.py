@@ -39,7 +39,7 @@ class Errand:
     def answer(self, survey: Survey) -> None:
         (self.directory / "survey").write_bytes(pickle.dumps(survey))
 
-    def object(self, problem: str) -> None:
+    def invalidate(self, problem: str) -> None:
         """Say that the survey proves nothing. Any worker of pytest-xdist may do that."""
         (self.directory / "objection").write_text(problem, encoding="utf-8")
 
@@ -63,7 +63,7 @@ class Respondent:
         vars(config.option).update(
             fencepost_accept=False,
             fencepost_changed=None,
-            fencepost_pairs=sys.maxsize,
+            fencepost_pairs=sys.maxsize,  # a sample might leave out the very pair in question
             fencepost_results=errand.directory / "results",
             fencepost_shard=None,
             fencepost_try_fixes=False,
@@ -83,7 +83,7 @@ class Respondent:
 
     def pytest_sessionfinish(self) -> None:
         for origin in self._new_modules_in_use():
-            self._errand.object(f"its tests import {origin}, which is the changed code")
+            self._errand.invalidate(f"its tests import {origin}, which is the changed code")
 
     def respond(self, report: Report) -> None:
         survey = Survey.of(report.results, report.scope.outcomes, report.scope.root)
