@@ -19,7 +19,7 @@ class Featured(Ordinary):
     reject_if = snooze_if = touch_if = Ordinary.held
     cancel_if = "name = :name AND status = 'queued'"
     running = "status = 'running'"
-    order = "worker DESC, id"
+    order = "iif(attempts = 0, worker, 0) DESC, id"  # the name of a worker is random
 
     def __init__(self, path, limit=0):
         super().__init__(path)
@@ -106,6 +106,13 @@ class NoReleaseHasAFence(Featured):
 
 class StaleNackRevivesARejectedJob(Featured):
     nack_if = f"({Featured.held} OR id = :id AND status = 'dead' AND attempts < 3)"
+
+
+class StaleNackRevivesTheOnlyJob(Featured):
+    """The search must finish a single job before its last attempt. It cannot make up for that with a pair."""
+
+    is_alone = "(SELECT count(*) FROM jobs) = 1"
+    nack_if = f"({Featured.held} OR status = 'dead' AND attempts < 3 AND token > :token AND {is_alone})"
 
 
 class TouchHasNoFence(Featured):

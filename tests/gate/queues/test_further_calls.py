@@ -56,6 +56,7 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
         (featured.RetriesWhatAStaleTicketHasRejected, "", further("reject"), {("stale-reject", "reject")}),
         (featured.NoReleaseHasAFence, "", further("snooze"), {("stale-nack", "nack"), ("stale-nack", "snooze")}),
         (featured.StaleNackRevivesARejectedJob, "", further("reject"), {("ack-is-final", "nack")}),
+        (featured.StaleNackRevivesTheOnlyJob, "", further("reject"), {("ack-is-final", "nack")}),
         (featured.TouchHasNoFence, "", further("touch"), {("stale-extend", "touch")}),
         (featured.SweepRevivesCancelledJobs, "", CANCEL, {("cancel-is-final", "sweep")}),
         (featured.NackRevivesCancelledJobs, "waive='fence'", CANCEL, {("cancel-is-final", "nack")}),
