@@ -11,7 +11,7 @@ from benchmarks.tables import Figure, Table
 from benchmarks.workloads.sqlite_jobs import Queue, microseconds_per_job
 
 OWN = processes.PROJECTS / "queues"
-EXAMPLES = processes.ROOT / "examples"
+EXAMPLES = processes.ROOT / "examples" / "findings"
 RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent of a temporary directory
 DISK = "disk"
 MEMORY = "memory"

@@ -274,7 +274,7 @@ class LeaseQueue(Model):
     def _held(self, state: Queue, ticket: Ticket) -> Job | None:
         """Return the job for which the queue still accepts the ticket, if there is one.
 
-        Keep this name: subclasses in check files call it, as ``examples/dbos.py`` does.
+        Keep this name: subclasses in check files call it, as ``examples/findings/dbos.py`` does.
         """
         for job in state.jobs:
             if self.ticket_ends == "never" and (ticket, job.number) in state.tickets:
