@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from fencepost.races.sqlite import sqlite
     from fencepost.schedules.executions import Inconclusive, Refusal
 
-__path__.append(str(Path(__file__).with_name("_moved")))  # the import paths of earlier releases
+__path__.append(str(Path(__file__).with_name("_moved")))  # aliases of the modules that have moved
 
 _LAZY = {
     "Inconclusive": "fencepost.schedules.executions",

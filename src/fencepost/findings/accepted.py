@@ -111,23 +111,23 @@ class AcceptedFinding:
     """The worst one that is accepted."""
     is_note: bool = False
     affects: tuple[str, ...] = ()
-    """The columns and the like that may be wrong. An entry of release 0.6 or 0.7 has none, and accepts any."""
+    """The columns and the like that may be wrong. An entry without any accepts all."""
     sighting: Sighting
     guilty: tuple[str, ...] = ()
-    """The endpoints that lack a protection, without their partners in pairs. Release 0.9 has not told those apart."""
+    """The endpoints that lack a protection, without their partners in pairs. If empty, any of ``sighting``."""
     untried_partners: tuple[str, ...] = ()
     """The endpoints that had a conflict with a guilty one, but were not raced against it."""
     functions: tuple[str, ...] = ()
-    """The other functions on the trails of its findings, each as a place. Release 0.10 has not stored those."""
+    """The other functions on the trails of its findings, each as a place. An entry may lack them."""
     fingerprints: tuple[str, ...] = ()
-    """The hashes of the code of its findings. An entry of release 0.9 or earlier has none."""
+    """The hashes of the code of its findings. An entry without any is not recognized by its code."""
     reason: str = ""
     part_of: Key | None = field(default=None, compare=False)
     """The key of another entry, if both were shown as one finding. The file then has one reason for both."""
 
     @property
     def is_legacy(self) -> bool:
-        """Whether release 0.6 or 0.7 has written the entry."""
+        """Whether the entry has no ``affects``. Its key and its endpoints may then have a former form, too."""
         return not self.affects
 
     @property
@@ -142,7 +142,7 @@ class AcceptedEndpoint:
 
     endpoint: str
     obstacles: tuple[str, ...] = ()
-    """The kinds that are accepted. An entry of release 0.6 or 0.7 has none, and accepts any."""
+    """The kinds that are accepted. An entry without any accepts all."""
     test: str
     reason: str = ""
 
@@ -159,7 +159,7 @@ class AcceptedGateFinding:
     check: str
     """The check that found it, which tells whether a run has looked for it."""
     effort: float = 0
-    """The effort of that check. An entry of release 0.7 has none."""
+    """The effort of that check, or 0 if the entry does not say."""
     reason: str = ""
 
 

@@ -31,7 +31,7 @@ def uploadable_name(name: str) -> str:
 def require_replaceable(path: Path, is_report: Callable[[str], bool], option: str) -> None:
     """Raise ``ConfigError`` unless a path is free or has an earlier report. ``option`` chooses the directory.
 
-    A report is known by its content, since those of earlier releases have no mark. A full disk leaves an empty file.
+    A report is known by its content, since it need not have a mark. A full disk leaves an empty file.
     """
     if not os.path.lexists(path):
         return

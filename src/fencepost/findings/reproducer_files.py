@@ -19,7 +19,7 @@ class ReproducerFile:
 
 
 def read_origins(directory: Path, prefix: str) -> dict[Path, str]:
-    """Return the reproducers of earlier runs, each with its origin. Up to release 0.7, that is empty."""
+    """Return the reproducers of earlier runs, each with its origin. That is empty for a file that names none."""
     origins = {}
     for path in filter(_is_ours, directory.glob(f"{prefix}*.py")):
         lines = path.read_text(encoding="utf-8", errors="replace").splitlines()

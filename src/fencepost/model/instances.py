@@ -8,7 +8,7 @@ from fencepost.model.comparison import AnyScalar, Scalar
 class Instance(tuple[Any, ...]):
     """A pair of a class name and a dict of attributes. It compares as that pair, and prints like a dataclass.
 
-    For an object with slots, a third item holds the form in which earlier releases saved it.
+    For an object with slots, a third item holds its form for ``in_earlier_form``.
     """
 
     __slots__ = ()
@@ -21,7 +21,7 @@ class Instance(tuple[Any, ...]):
 
 
 def spelled_out(value: Any) -> object:
-    """Return a result as releases 0.7 to 0.9 saved it, which knew no ``Scalar``."""
+    """Return a result in which each ``Scalar`` is replaced by the internals of its object."""
     if isinstance(value, Scalar | AnyScalar):
         return spelled_out(value.spelled_out)
     if type(value) in (Instance, list, tuple):
@@ -32,7 +32,7 @@ def spelled_out(value: Any) -> object:
 
 
 def _spelled_out_key(key: object) -> object:
-    """Keep a key such as a UUID, whose earlier form holds a dict. No release could save a result with that key."""
+    """Keep a key such as a UUID, whose earlier form holds a dict. No saved result can have that key."""
     earlier = spelled_out(key)
     try:
         hash(earlier)
@@ -42,7 +42,7 @@ def _spelled_out_key(key: object) -> object:
 
 
 def in_earlier_form(value: object, pair: type[tuple[Any, ...]] = Instance) -> object:
-    """Return a result as releases up to 0.6 saved it, with this type of tuple for each instance."""
+    """Return a result that is spelled out and has no inherited slots, with this type of tuple for each instance."""
     value = spelled_out(value)
     match value:
         case Instance([_, _, earlier_form]):

@@ -19,7 +19,7 @@ from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import cancelled
 from fencepost.program.turns import STATEMENT
 
-REDIS_URL = "redis://127.0.0.1:6379"  # only for reproducers from earlier releases, which pass no address
+REDIS_URL = "redis://127.0.0.1:6379"  # only for saved reproducers that pass no address
 RESULT_DELAY_S = 0.05  # how long to wait for a result to arrive, and then how long to hold it back
 LATE_RESULT_DELAY_S = 1  # after the cancellation: long enough for the next call to have sent its command
 

@@ -1,4 +1,4 @@
-"""The tools that the PostgreSQL reproducers of release 0.5 import. Fencepost itself uses ``postgres_faults``.
+"""Tools that only saved reproducers for PostgreSQL import. Fencepost itself uses ``postgres_faults``.
 
 Those reproducers number the requests of psycopg and asyncpg rather than statements, and break connections that are
 already open. A proxy can do neither: on the wire, psycopg's implicit BEGIN looks like an explicit one.

@@ -122,7 +122,7 @@ def connect_to_databases(
 ) -> list[sqlite3.Connection]:
     """Connect to each database in the directory of ``address``, until the stack is closed.
 
-    Reproducers from earlier releases pass no address. They run in the user's directory, and mean only one file in it.
+    A saved reproducer may pass no address. It then runs in the user's directory, and means only one file in it.
     """
     paths = [Path(DATABASE_NAME)]
     if address:

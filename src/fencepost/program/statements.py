@@ -37,7 +37,7 @@ def pause_both_calls(
     """Run ``call`` up to its statement ``number``, then ``other`` up to ``other_number``, then the rest of each.
 
     If ``other_number`` is 0, ``other`` pauses where it sleeps. If either call has to wait for the other, both resume.
-    Only reproducers from earlier releases use this; ``in_turns`` can follow any schedule.
+    Only saved reproducers use this; ``in_turns`` can follow any schedule.
     """
     other_paused = threading.Event()
     call_finished = threading.Event()

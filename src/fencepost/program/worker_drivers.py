@@ -176,7 +176,7 @@ def failpoints_in_files(board: Board) -> Iterator[None]:
 
 
 def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
-    """Only for reproducers from earlier releases. This covers all drivers."""
+    """Only for saved reproducers. This covers all drivers."""
     # With an import statement, the standalone reproducer of every worker would embed the PostgreSQL proxy.
     worker_proxy = importlib.import_module("fencepost.program.worker_proxy")
     failpoints: AbstractContextManager[None] = worker_proxy.failpoints_in_postgres(board)
@@ -184,7 +184,7 @@ def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
 
 
 def failpoints_in_asyncpg(_board: Board) -> AbstractContextManager[None]:
-    """Only for reproducers from earlier releases, which use it along with ``failpoints_in_psycopg``."""
+    """Only for saved reproducers, which use it along with ``failpoints_in_psycopg``."""
     return contextlib.nullcontext()
 
 

@@ -62,7 +62,7 @@ def _normalize_object(value: object, depth: int) -> object:
 
 
 def _earlier_form(value: object, attributes: dict[str, object]) -> object:
-    """Return what releases up to 0.6 saved for an object. They read only the nearest ``__slots__``, as is."""
+    """Return the form of an object that has only its nearest ``__slots__``, as a saved table may have it."""
     own = {name: attributes[name] for name in getattr(value, "__dict__", ()) if name in attributes}
     slots = {name: own if name == "__dict__" else attributes.get(name) for name in getattr(value, "__slots__", ())}
     return Instance((type(value).__name__, slots | own)) if slots or own else _as_text(value)

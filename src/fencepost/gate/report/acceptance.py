@@ -74,7 +74,7 @@ class Acceptance:
 
 
 def _accepted_keys(entry: AcceptedGateFinding) -> list[Key]:
-    # Release 0.7 recorded no effort, and no entry for a general kind that it accepted along with a specific one.
+    # An entry without an effort also stands for the general kinds of its key, which have no entries of their own.
     return [entry.key] if entry.effort else with_general_kinds(entry.key)
 
 

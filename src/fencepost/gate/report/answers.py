@@ -60,7 +60,7 @@ def answer_table(answers: Mapping[str, Sequence[Scenario]]) -> list[str]:
 
 
 def earlier_answer_tables(exploration: Exploration) -> list[list[str]]:
-    """Return the tables that earlier releases may have saved for the same results, oldest first."""
+    """Return the other forms in which a saved table may hold the same results, oldest first."""
     explored = _with_earlier_results(_all_scenarios(exploration))
     searched = _with_earlier_results(exploration.searched_scenarios)
     answers = _distinct(explored + searched)
@@ -84,7 +84,7 @@ def result_text(result: object) -> str:
 
 
 def earlier_result_text(result: object) -> str:
-    """Earlier releases wrote an object as a pair, and did not mark where they had cut a result off."""
+    """Return the form in which an object is a pair, and nothing marks where a result is cut off."""
     return format_result(in_earlier_form(result, pair=tuple))[:MAX_RESULT_WIDTH]
 
 

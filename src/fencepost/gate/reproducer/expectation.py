@@ -58,7 +58,7 @@ class Printed:
     generated: Places = ()
     """In an expectation, the parts of the value that the check ignored, and that must be masked in a run as well."""
     spelled_out: str = ""
-    """In a run, the value in the form that a reproducer of release 0.9 or earlier expects."""
+    """In a run, the value with the internals of each ``Scalar``, which is what a saved reproducer may expect."""
 
     def __str__(self) -> str:
         return f'printed "{shorten(f"{self.label} {self.value}", OUTCOME_WIDTH)}"'

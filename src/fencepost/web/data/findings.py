@@ -30,23 +30,20 @@ class Scenario(Enum):
 
 
 class Consequence(IntEnum):
-    """What a finding leads to, from what is most often worth a fix to what is least often. It only sets the order.
+    """What a finding leads to, from what is most often worth a fix to what is least often. It only sets the order."""
 
-    The comments say how many of the 39 model-labelled errors of four applications were worth a fix.
-    """
-
-    STAYS_BROKEN = auto()  # 3 of 3
-    WRONG_NUMBER = auto()  # 4 of 5
-    SECOND_ROW = auto()  # 8 of 11
-    REPEATED_CALL = auto()  # there were none, but a second charge is like a second row
-    TWO_SUCCESSES = auto()  # 1 of 5
-    BEYOND_LOWERED_LIMIT = auto()  # 1 of 7
-    OTHER = auto()  # 0 of 8: a flag, lost data or a failed request
+    STAYS_BROKEN = auto()
+    WRONG_NUMBER = auto()
+    SECOND_ROW = auto()
+    REPEATED_CALL = auto()  # a second charge is like a second row
+    TWO_SUCCESSES = auto()
+    BEYOND_LOWERED_LIMIT = auto()
+    OTHER = auto()  # a flag, lost data or a failed request
 
 
 @dataclass(frozen=True)
 class FormerIdentity:
-    """A place and a subject that an earlier release gave to a finding. The entries that it wrote still apply."""
+    """Another place and subject by which an accepted entry may name a finding."""
 
     location: Location | None
     subject: str
@@ -67,9 +64,9 @@ class Trail:
     first_step: str = ""
     """A hash that tells two races of these functions apart."""
     former_hash: str = ""
-    """The one hash that release 0.10 has stored in place of these."""
+    """One hash of all that code, which an accepted entry may have in place of these."""
     former: "Trail | None" = None
-    """The trail that release 0.11 has stored, if it has blamed other steps."""
+    """The trail of ``ReadWindow.former``, which an accepted entry may have in place of this one."""
 
 
 @dataclass(frozen=True, kw_only=True)

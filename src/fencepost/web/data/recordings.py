@@ -55,7 +55,7 @@ def commands_for(client: Any, name: bytes) -> list[list[object]]:
 
 
 def without_operation(endpoint: str) -> str:
-    """Return ``POST /graphql`` for ``POST /graphql (pay)``. That is how release 0.6 names the endpoint."""
+    """Return ``POST /graphql`` for ``POST /graphql (pay)``. A legacy entry may name the endpoint so."""
     match = _ENDPOINT_WITH_OPERATION.fullmatch(endpoint)
     return match[1] if match else endpoint
 

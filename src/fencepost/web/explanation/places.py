@@ -89,7 +89,7 @@ class ReadWindow:
     act: SoloStep
     place: FixSite
     former: "ReadWindow | None" = None
-    """The window that release 0.11 has chosen in place of this one."""
+    """The guess that a replay has replaced by this window. An accepted entry may have the trail of that guess."""
 
     @property
     def schedule(self) -> Schedule:
@@ -248,10 +248,10 @@ def place_of_crash(crash: HarmfulCrash, steps: tuple[SoloStep, SoloStep] | None)
 
 
 def former_places(harm: Harm, runs: Sequence[RequestRun]) -> list[Location | None]:
-    """Return the places in shared code that earlier releases may have given to a finding.
+    """Return the places in shared code by which a legacy entry may name a finding.
 
-    Release 0.6 took the line that first writes the subject, or makes the effect. If only libraries lead to that line,
-    release 0.7 took one of their functions.
+    One is the line that first writes the subject, or makes the effect. If only libraries lead to that line, each of
+    their functions is another.
     """
     for run in runs:
         if stack := _first_stack(harm, run):

@@ -306,7 +306,7 @@ class ReplayFixture:
 
 
 class _RequestByRoute(RequestActor):
-    """For a test that leaves out the operation, as those of release 0.6 do. It expects no errors after a status."""
+    """For a regression test that names a route without its operation. It expects no errors after a status."""
 
     def __call__(self) -> Result:
         result = super().__call__()

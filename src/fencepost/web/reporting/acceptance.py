@@ -211,7 +211,7 @@ class Acceptance:
         if new.is_note and not old.is_note:  # the request that makes it an error may not have run
             return old
         if not old.guilty and self._reach.is_full and set(old.sighting.endpoints) <= set(new.sighting.endpoints):
-            old = replace(old, guilty=new.guilty)  # an entry of release 0.9 has not told them from their partners
+            old = replace(old, guilty=new.guilty)  # the entry does not tell them from their partners
 
         remaining_tests = tuple(test for test in old.sighting.tests if not self._scope.is_gone(test))
         accepts_all = not any(self._matching.objection(old, finding) for finding in self._matching.found[old.key])

@@ -141,7 +141,7 @@ def functions_of(finding: Finding, root: Path) -> set[str]:
 
 
 def former_keys_of(finding: Finding, root: Path) -> set[Key]:
-    """Return the keys that earlier releases gave to a finding, and to all others that write through the same helper."""
+    """Return the keys that a legacy entry may have for a finding. Others that use the same helper share them."""
     endpoint = without_operation(finding.endpoints[0])
     return {_key(finding, each.location, endpoint, each.subject, root) for each in finding.former}
 
@@ -158,7 +158,7 @@ def hazard_of(scenario: Scenario) -> Hazard:
 
 
 def names_of(endpoint: str) -> set[str]:
-    """Return the names that an entry may have for an endpoint. Release 0.6 has left out the operation."""
+    """Return the names that an entry may have for an endpoint. A legacy entry may leave out the operation."""
     return {one_line(endpoint), one_line(without_operation(endpoint))}
 
 

@@ -21,8 +21,8 @@ cause must be an edit elsewhere. If that test is gone, any other may be the same
 The harm also depends on the partner, and the order of the tests decides which pairs are raced. So an entry lists the
 partners that were left out. Wider harm with any other partner is that of new code.
 
-A *legacy* entry, of release 0.6 or 0.7, has no ``affects`` and names only some of its endpoints. Its key may be one
-that its finding no longer gets. It must go on accepting that finding, or an upgrade would fail the run.
+A *legacy* entry is one without ``affects``. It names only some of its endpoints, and its key may be one that its
+finding no longer gets. It must go on accepting that finding, or an upgrade would fail the run.
 """
 
 from collections.abc import Sequence
@@ -237,7 +237,7 @@ def _are_among(endpoints: Sequence[str], names: Sequence[str]) -> bool:
 
 
 def _is_worse(finding: Finding, entry: AcceptedFinding) -> bool:
-    # The earlier release may have ranked the same outcome as a note, or have named an exception after its rows.
+    # A legacy entry may rank the same outcome as a note, or name an exception after its rows.
     was_called_leftovers = finding.is_exception and entry.symptom is Symptom.LEFTOVERS
     if entry.is_legacy and (entry.symptom is finding.symptom or was_called_leftovers):
         return False

@@ -92,7 +92,7 @@ class Reach:
 
     @property
     def is_full(self) -> bool:
-        """Whether nothing has narrowed the run. That stands in for a sighting which an older release has not stored."""
+        """Whether nothing has narrowed the run. That stands in for a sighting which an entry lacks."""
         if self.has_unknown_gaps:
             return False
         effort = self.effort

@@ -62,7 +62,7 @@ class Harm:
     proof: Proof | None = None
     rule: Rule = Rule.NO_EVIDENCE
     former_subject: str = ""
-    """The table that release 0.6 has named for this outcome, if that may be another one."""
+    """The table that a legacy entry names for this outcome, if that may be another one."""
 
     def __post_init__(self) -> None:
         assert self.rule.rank is not Rank.DISMISSED, "a dismissal is a bare rule"
