@@ -5,6 +5,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
+from functools import partial
 from importlib import metadata
 from pathlib import Path
 from typing import Any, NoReturn
@@ -30,10 +31,27 @@ from fencepost.gate.report import messages
 USAGE_ERROR = 2  # the exit status of argparse
 TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options of pytest for typos of ours
 
+DESCRIPTION = """\
+Find race conditions and crash bugs in code that uses files, SQLite,
+PostgreSQL or Redis.
+
+ways in:
+  fencepost gate FILE    check a queue, a worker, a cache or a store; FILE is a
+                         short check file that says how to call your code, and
+                         `fencepost try MODULE` drafts one
+  pytest --fencepost     race the requests that the tests of a web project make
+  fencepost.race(f, g)   in a test, race functions that share a database"""
+
 PYTEST_OPTIONS = """\
 other options are passed to pytest, including:
   -v                    print reproducers, known failures and coverage in full
   --color yes|no|auto   whether to use color (default: auto)"""
+
+GATE_DESCRIPTION = """\
+Run your code with a context switch or a fault at every point, and print a
+verdict. A check file is a few lines of Python that say how to call that code.
+`fencepost try MODULE` drafts one, and `fencepost try --queue` writes the
+template for a job queue."""
 
 GATE_EPILOG = f"""\
 {PYTEST_OPTIONS}
@@ -49,19 +67,34 @@ It refuses connections to your own database servers, but it is not a sandbox.
 
 Exit status: 0 valid, 1 invalid, 2 unknown."""
 
+# The sections of the help that several functions fill.
+VERDICT = "what fails the run"
+NETWORK = "servers and network"
+
+AddArgument = Callable[..., argparse.Action]
+
 
 class Parser(argparse.ArgumentParser):
     """Reports an error in one line without the usage, and records its arguments, which argparse keeps private."""
 
     def __init__(self, **keywords: Any) -> None:
         self.arguments: dict[str, argparse.Action] = {}
+        self._sections: dict[str, AddArgument] = {}
         super().__init__(**keywords)
         self.arguments.clear()  # forget --help, which is not a setting
 
     def add_argument(self, *names: str, **keywords: Any) -> argparse.Action:
-        action = super().add_argument(*names, **keywords)
-        self.arguments[names[0]] = action
-        return action
+        return self._record(super().add_argument, *names, **keywords)
+
+    def section(self, title: str) -> AddArgument:
+        """Return the function that adds an argument to a section of the help. Sections appear in order of first use."""
+        if title not in self._sections:
+            self._sections[title] = self.add_argument_group(title).add_argument
+        return partial(self._record, self._sections[title])
+
+    def _record(self, add: AddArgument, *names: str, **keywords: Any) -> argparse.Action:
+        self.arguments[names[0]] = add(*names, **keywords)
+        return self.arguments[names[0]]
 
     def error(self, message: str) -> NoReturn:
         self.exit(USAGE_ERROR, f"error: {one_line(message)}\n")
@@ -99,15 +132,18 @@ def jobs(text: str) -> int:
 
 
 def _add_gate_arguments(parser: Parser) -> None:
-    add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="a check file, or FILE::CHECK to run a single check")
-    add("--worker", metavar="PATH", help="check PATH as a solution to the lease queue exercise")
-    add("--client", metavar="PATH", help="check PATH as a solution to the event stream exercise")
-    add("--keep", action="store_true", help="save the results of a file without a model as a baseline for later runs")
+    parser.usage = "%(prog)s [options] [FILE ...]"
+    parser.add_argument("files", nargs="*", metavar="FILE", help="a check file, or FILE::CHECK to run a single check")
     _add_run_options(parser)
+    add = parser.section(VERDICT)
+    add("--keep", action="store_true", help="save the results of a file without a model as a baseline for later runs")
+    add = parser.section("to check a solution of one of the two exercises, in place of a FILE")
+    add("--worker", metavar="PATH", help="a lease queue with the same functions as Fencepost's worker.py")
+    add("--client", metavar="PATH", help="an event receiver with the same functions as Fencepost's client.py")
 
 
 def _add_replay_arguments(parser: Parser) -> None:
+    parser.usage = "%(prog)s [options] [DIR]"
     parser.add_argument(
         "folder",
         nargs="?",
@@ -121,7 +157,7 @@ def _add_replay_arguments(parser: Parser) -> None:
 
 def _add_run_options(parser: Parser) -> None:
     """Add the options that ``gate`` and ``replay`` share."""
-    add = parser.add_argument
+    add = parser.section("what to run")
     add("-k", dest="keyword", metavar="EXPR", help='run only the checks whose names match, e.g. "kill or claim"')
     add("-x", dest="exit_first", action="store_true", help="stop at the first failure")
     add(
@@ -134,6 +170,8 @@ def _add_run_options(parser: Parser) -> None:
     )
     add("--seed", type=int, help="random seed (default: that of the previous run if it failed, otherwise a new one)")
     add("--effort", type=number, metavar="N", help="multiply the budgets of the checks by N (default: 1)")
+
+    add = parser.section(VERDICT)
     add("--strict", action="store_true", help="treat warnings as failures")
     add("--accept", action="store_true", help="add the failures to fencepost-accepted.toml, and remove stale entries")
     add(
@@ -144,15 +182,19 @@ def _add_run_options(parser: Parser) -> None:
         help="mark FILE::TECHNIQUE as a known failure, and fail if it starts passing; may be repeated",
     )
     add("--pin", action="store_true", help="print the failures as a [tool.fencepost.known] table for pyproject.toml")
+
+    add = parser.section("output")
+    _add_results_option(add)
+    add("--issue", action="store_true", help="print each failure as a bug report in Markdown")
     add(
         "--examples",
         metavar="DIR|URL",
         help="directory or redis:// URL where Hypothesis saves failing call sequences (default: in the results "
         "directory)",
     )
+
+    add = parser.section(NETWORK)
     add("--database", metavar="URL", help="PostgreSQL or Redis server to use (default: start a temporary one)")
-    add("--issue", action="store_true", help="print each failure as a bug report in Markdown")
-    _add_results_option(parser)
 
 
 def _add_explain_arguments(parser: Parser) -> None:
@@ -183,7 +225,7 @@ def _add_chaos_arguments(parser: Parser) -> None:
     add("--seed", type=int, help="first random seed; later ones count up from it (default: chosen at random)")
     add("--technique", action="append", metavar="NAME", help="run only this technique; may be repeated")
     add("--cluster", metavar="URL", help="run on the Dask cluster with this scheduler, e.g. tcp://HOST:8786")
-    _add_results_option(parser)
+    _add_results_option(add)
 
 
 def _add_bench_arguments(parser: Parser) -> None:
@@ -211,8 +253,8 @@ def _add_judge_arguments(parser: Parser) -> None:
     )
 
 
-def _add_results_option(parser: Parser) -> None:
-    parser.add_argument(
+def _add_results_option(add: AddArgument) -> None:
+    add(
         "--results",
         default=DEFAULT_RESULTS,
         metavar="DIR",
@@ -221,14 +263,15 @@ def _add_results_option(parser: Parser) -> None:
 
 
 def _add_network_options(parser: Parser) -> None:
-    parser.add_argument(
+    add = parser.section(NETWORK)
+    add(
         "--allow-host",
         action="append",
         default=[],
         metavar="HOST[:PORT]",
         help="allow the code under test to connect to this host, even if it is a database server; may be repeated",
     )
-    parser.add_argument(
+    add(
         "--block-network",
         action="store_true",
         help="refuse all other outgoing connections instead of warning about them",
@@ -240,8 +283,8 @@ GATE = Command(
     module="fencepost.cli.gate",
     add_arguments=_add_gate_arguments,
     make_options=GateOptions.from_arguments,
-    help="check files for race conditions and crash bugs",
-    description="Check files for race conditions and crash bugs, and print a verdict.",
+    help="run a check file with races and faults, and print a verdict",
+    description=GATE_DESCRIPTION,
     epilog=GATE_EPILOG,
     takes_pytest_options=True,
 )
@@ -283,9 +326,9 @@ COMMANDS = (
         module="fencepost.cli.explore",
         add_arguments=_add_file_argument,
         make_options=ExploreOptions.from_arguments,
-        help="show what the model of a check file guarantees",
-        description="Show what the model of a check file guarantees. "
-        "For a LeaseQueue, also find the options that match the code under test.",
+        help="show the results that the model of a check file allows",
+        description="Show the results that the model of a check file allows, and check its invariants. "
+        "For a LeaseQueue, also find the options that match the code under test. The file cannot use QueueGuarantees.",
         epilog="Exit status: 0 all invariants hold, 1 an invariant is violated, 2 the model cannot be explored.",
     ),
     Command(
@@ -303,7 +346,8 @@ COMMANDS = (
         add_arguments=_add_bench_arguments,
         make_options=BenchOptions.from_arguments,
         help="measure and compare the latency of operations",
-        description="Measure the latency of calls that write. The files take turns running the same call sequences.",
+        description="Measure the latency of calls that write. The files take turns running the same call sequences. "
+        "They cannot use QueueGuarantees.",
         epilog="Exit status: 0 success, 2 a file cannot be measured.",
     ),
     Command(
@@ -344,8 +388,9 @@ def _build_parsers() -> tuple[Parser, dict[str, Parser]]:
     """Return the top-level parser, and the parser of each command by name."""
     parser = Parser(
         prog="fencepost",
-        description="Find race conditions and crash bugs in code that uses files, SQLite, PostgreSQL or Redis.",
+        description=DESCRIPTION,
         epilog="Run 'fencepost COMMAND --help' for the options of a command.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.set_defaults(results=DEFAULT_RESULTS)  # a command without --results still logs its internal errors
     group = parser.add_subparsers(title="commands", required=True, metavar="COMMAND")
