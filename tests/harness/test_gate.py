@@ -81,7 +81,7 @@ def readme_lines():
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
-    assert "'s/{}/{}/'".format(*LOST_PLACE) in (ROOT / "README.md").read_text()
+    assert "'s/{}/{}/'".format(*LOST_PLACE) in (ROOT / "docs/lease-queue.md").read_text()
     edit("worker.py", *LOST_PLACE)
     red = gate("--seed", "1")
     lines = red.stdout.splitlines()
