@@ -38,7 +38,7 @@ NO_EXCEPTIONS = Guarantee(
 )
 ONE_HOLDER = Guarantee(
     name="one-holder",
-    sentence="a live lease changes only through its ticket",
+    sentence="no second worker gets a job while its lease lasts",
     breach="a job is handed to a second worker while the lease of the first one lasts",
     remedy="take or release a job in one atomic step that also checks its status and the end of its lease",
     untried="no claim has returned while a lease lasted",
@@ -82,7 +82,7 @@ CRASH_USES_ATTEMPT = Guarantee(
 )
 AS_STATED = Guarantee(
     name="as-stated",
-    sentence="the lease and the attempts are as stated",
+    sentence="the lease and the attempts are as the check file states",
     breach="a job has a longer lease, or more attempts, than the check file states",
     remedy="check the units, and whether the limit counts attempts or retries; or else correct the options of MODEL",
     untried=NOT_REACHED,
