@@ -1,4 +1,4 @@
-"""Check that each queue breaks exactly the guarantees that ``docs/guarantees.md`` lists."""
+"""Check that each queue breaks exactly the guarantees that ``docs/findings/queues.md`` lists."""
 
 import re
 import sys
@@ -11,8 +11,8 @@ import pytest
 from fencepost.gate.runner import Runner
 
 QUEUES = Path(__file__).parent / "queues"
-PAGE = QUEUES.parents[1] / "docs" / "guarantees.md"
-ROW = re.compile(r"^\| \[(\S+) (\S+)\]\(\.\./examples/queues/(\w+\.py)\) \|.*?\|(.*?)\|(.*?)\|", re.MULTILINE)
+PAGE = QUEUES.parents[1] / "docs" / "findings" / "queues.md"
+ROW = re.compile(r"^\| \[(\S+) (\S+)\]\(\.\./\.\./examples/queues/(\w+\.py)\) \|.*?\|(.*?)\|(.*?)\|", re.MULTILINE)
 """The package, its version, the file, and the guarantees that are broken without and with a race or a fault."""
 ROWS = ROW.findall(PAGE.read_text())
 SHIPPED = ["shipped_postgres.py", "shipped_sqlite.py"]

@@ -25,6 +25,7 @@ PAGES_WITHOUT_COMMANDS = [
     "benchmarks/README.md",
     "docs/contracts/README.md",
     "docs/findings/README.md",
+    "docs/findings/queues.md",
     "examples/README.md",
 ]
 

@@ -16,7 +16,7 @@ from tests.races.clients import postgres_clients
 
 pytestmark = pytest.mark.integration
 
-PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
+PAGE = Path(__file__).parents[2] / "benchmarks" / "README.md"
 
 POSSIBLE = {
     "READ COMMITTED": {"PMP", "PMP-w", "P4", "G-single", "G-single-w", "G2-item", "G2"},

@@ -1,4 +1,4 @@
-"""A new technique is one file and one registration. The example is that of ``docs/architecture.md``."""
+"""A new technique is one file and one registration. The example is that of ``CONTRIBUTING.md``."""
 
 import os
 import re
@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[3]
 def test_the_documented_technique_runs_and_is_reported(tmp_path):
     package = tmp_path / "src" / "fencepost"
     shutil.copytree(ROOT / "src" / "fencepost", package)
-    example = re.search(r"```python\n(.*?)```", (ROOT / "docs" / "architecture.md").read_text(), re.DOTALL)
+    example = re.search(r"```python\n(.*?)```", (ROOT / "CONTRIBUTING.md").read_text(), re.DOTALL)
     (package / "gate" / "techniques" / "collect.py").write_text(example[1])
     registry = package / "gate" / "registry.py"
     source = registry.read_text().replace("Threads(),", "Threads(), Collect(),")

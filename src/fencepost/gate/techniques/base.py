@@ -1,4 +1,4 @@
-"""The interface of a technique. ``docs/architecture.md`` shows how to add one."""
+"""The interface of a technique. ``CONTRIBUTING.md`` shows how to add one."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
