@@ -1,4 +1,4 @@
-"""The classic mistakes of a lease queue. Each is one change to a correct twin."""
+"""The classic mistakes of a lease queue, mostly in whole workers. Each is one change to a correct twin."""
 
 from typing import NamedTuple
 
@@ -6,8 +6,8 @@ import pytest
 
 from fencepost.findings.kinds import Kind
 from fencepost.gate.runner import Check, Status
-from tests.gate.queues.queues import ASYNC_ORDERS, POSTGRES_WORKER, REDIS_WORKER, SQLITE_WORKER, SWEPT_JOB
 from tests.gate.techniques.support import assert_passed, check_source, replace_once
+from tests.gate.workers.lease_queues import ASYNC_ORDERS, POSTGRES_WORKER, REDIS_WORKER, SQLITE_WORKER, SWEPT_JOB
 
 STALE_FAILURE = Check("held_up", "a failed job")
 STALE_SUCCESS = Check("held_up", "the start of job a #1")

@@ -1,4 +1,4 @@
-"""Check files for small lease queues. All are correct."""
+"""Check files for small lease queues: three with a whole worker, and two with plain calls. All are correct."""
 
 SQL_WORKER = """
 import time
