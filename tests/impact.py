@@ -43,7 +43,7 @@ UNSEEN_USES = {
     "tests/test_early_failures.py": ("tests/early_failures.py",),
     "tests/test_moved.py": ("src/fencepost/_moved",),
     "tests/web/conftest.py": (PLUGIN,),
-    "tests/web/plugin/test_django_runner.py": ("src/fencepost/django.py",),
+    "tests/web/plugin/django_runner.py": ("src/fencepost/django.py",),
 }
 """The files and directories that a file uses through a computed path, a shell command or an entry point."""
 

@@ -10,7 +10,7 @@ import tomllib
 import pytest
 
 from tests.imports import imported_modules
-from tests.test_layout import MODULES, ROOT, top_level_imports_of
+from tests.package import MODULES, ROOT, top_level_imports_of
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 EXTRAS = PROJECT["optional-dependencies"]

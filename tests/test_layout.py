@@ -1,19 +1,14 @@
 """Rules for imports and patches, besides the layers that import-linter enforces."""
 
 import ast
-import functools
 import graphlib
 import re
 import sys
-from pathlib import Path
 
 import pytest
 
-from tests.imports import imported_modules, nodes_in
-
-ROOT = Path(__file__).parents[1]
-PACKAGE = ROOT / "src" / "fencepost"
-EXAMPLES_OF_KINDS = PACKAGE / "findings" / "explain" / "kinds"  # check files, which the package only prints
+from tests.imports import nodes_in
+from tests.package import MODULES, PACKAGE, ROOT, imports_of, top_level_imports_of
 
 PURE_MODULES = {
     "__future__",
@@ -72,32 +67,8 @@ MAY_SET_ATTRIBUTES = {
 MEANT_FOR_ASSIGNMENT = ("self.", "sys.", "tempfile.tempdir", "threading.excepthook")
 
 
-def modules_in_package():
-    """Return the files of the package by module name, without those that it reaches through links."""
-    modules = {}
-    for file in PACKAGE.rglob("*.py"):
-        if file.resolve().is_relative_to(PACKAGE.resolve()) and not file.is_relative_to(EXAMPLES_OF_KINDS):
-            parts = file.relative_to(PACKAGE.parent).with_suffix("").parts
-            modules[".".join(parts).removesuffix(".__init__")] = file
-    return modules
-
-
-MODULES = modules_in_package()
-
-
-@functools.cache  # several tests need the imports of every module
-def imports_of(file):
-    """Return the modules that a file imports, also within functions. A relative import starts with a dot."""
-    return imported_modules(nodes_in(file), MODULES)
-
-
 def own_imports_of(module):
     return {name for name in imports_of(MODULES[module]) if name.partition(".")[0] == "fencepost"}
-
-
-def top_level_imports_of(files):
-    """Return the top-level packages that these files import absolutely."""
-    return {name.partition(".")[0] for file in files for name in imports_of(file)} - {""}
 
 
 def test_there_are_no_import_cycles():

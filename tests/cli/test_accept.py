@@ -9,7 +9,7 @@ import pytest
 from fencepost.findings.accepted import update_accepted
 from fencepost.web.reporting.acceptance import read_entries
 from tests.cli.helpers import fencepost, gate, run, written
-from tests.web.reporting.test_acceptance import ENTRY
+from tests.web.reporting.samples import ENTRY
 
 pytestmark = pytest.mark.slow
 

@@ -1,15 +1,13 @@
 """The examples of ``race`` in the manual pass with their locks, and fail without them."""
 
-import os
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import psycopg
 import pytest
 
 import fencepost
+from tests.races.suites import run_pytest
 
 pytestmark = pytest.mark.slow
 
@@ -22,19 +20,6 @@ INSTALLED_APPS = ["shop"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 DATABASES = {{"default": {database!r}}}
 """
-
-
-def run_pytest(directory, files, *options):
-    """Return the output, and the outcome of each test file."""
-    for name, text in files.items():
-        (directory / name).parent.mkdir(exist_ok=True)
-        (directory / name).write_text(text, encoding="utf-8")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "FORCE_COLOR"))}
-    environment |= {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONDONTWRITEBYTECODE": "1"}
-    command = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "-rA", "-W", "error", *options]
-    process = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
-    output = process.stdout + process.stderr
-    return output, {name: outcome for outcome, name in re.findall(r"^([A-Z]+) (\w+)\.py::", output, re.MULTILINE)}
 
 
 def test_plain_sql_and_sqlalchemy(tmp_path):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.races.test_manual import run_pytest
+from tests.races.suites import run_pytest
 
 pytestmark = pytest.mark.integration
 

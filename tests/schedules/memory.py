@@ -1,7 +1,11 @@
 """A storage in memory with registers and locks, which shows the scheduler apart from any real backend."""
 
+import contextlib
+import itertools
+import random
 from collections import defaultdict
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
@@ -97,3 +101,40 @@ class Memory:
                 return Scheduler().run(hosts, choose)
 
             yield run
+
+
+def increment(memory, key="x"):
+    memory.put(key, memory.get(key) + 1)
+
+
+def random_program(memory, seed):
+    generator = random.Random(seed)
+    lengths = generator.choice([(2, 2), (3, 2), (3, 3), (1, 1, 1), (2, 1, 1), (2, 2, 1)])
+    kinds = generator.choice(
+        [("get", "put"), ("get", "put", "lock", "lock", "unlock"), ("insert", "insert", "first_row", "put", "double")]
+    )
+    unique = itertools.count(1)
+
+    def execute(operations):
+        results = [0]
+        for kind, key, value, is_conditional in operations:
+            if is_conditional and results[-1]:
+                continue
+            with contextlib.suppress(LockTimeout):
+                results.append(
+                    {
+                        "get": partial(memory.get, key),
+                        "put": partial(memory.put, key, value),
+                        "lock": partial(memory.lock, key, can_time_out=value % 3 > 0),
+                        "unlock": partial(memory.unlock, key),
+                        "insert": partial(memory.insert, value),
+                        "first_row": memory.first_row,
+                        "double": memory.double_all,
+                    }[kind]()
+                )
+        return tuple(results)
+
+    def operation():
+        return generator.choice(kinds), generator.choice("xxy"), next(unique), generator.random() < 0.2
+
+    return [partial(execute, [operation() for _ in range(length)]) for length in lengths]

@@ -1,4 +1,3 @@
-import contextlib
 import itertools
 import math
 import random
@@ -13,7 +12,8 @@ from fencepost.schedules.executions import Diverged
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.search import Search, learning, simplest
 from fencepost.schedules.strategies import replay, sampled
-from tests.schedules.memory import LockTimeout, Memory
+from tests.schedules.memory import Memory, increment, random_program
+from tests.storage.brute_force import every_schedule
 
 
 @pytest.fixture
@@ -21,59 +21,10 @@ def memory():
     return Memory()
 
 
-def increment(memory, key="x"):
-    memory.put(key, memory.get(key) + 1)
-
-
 def observe(memory, execution):
     results = tuple((outcome.value, type(outcome.error)) for outcome in execution.outcomes.values())
     values = frozenset(item for item in memory.values.items() if item[1])
     return results, values, frozenset(memory.rows), bool(execution.deadlocked)
-
-
-def every_schedule(run):
-    """Enumerate the schedules in the plainest way, as a reference."""
-    prefixes = [()]
-    while prefixes:
-        prefix = prefixes.pop()
-        execution = run(replay(prefix))
-        yield execution
-        for index in range(len(prefix), len(execution.steps)):
-            step = execution.steps[index]
-            prefixes += [(*execution.schedule[:index], actor) for actor in step.enabled if actor != step.actor]
-
-
-def random_program(memory, seed):
-    generator = random.Random(seed)
-    lengths = generator.choice([(2, 2), (3, 2), (3, 3), (1, 1, 1), (2, 1, 1), (2, 2, 1)])
-    kinds = generator.choice(
-        [("get", "put"), ("get", "put", "lock", "lock", "unlock"), ("insert", "insert", "first_row", "put", "double")]
-    )
-    unique = itertools.count(1)
-
-    def execute(operations):
-        results = [0]
-        for kind, key, value, is_conditional in operations:
-            if is_conditional and results[-1]:
-                continue
-            with contextlib.suppress(LockTimeout):
-                results.append(
-                    {
-                        "get": partial(memory.get, key),
-                        "put": partial(memory.put, key, value),
-                        "lock": partial(memory.lock, key, can_time_out=value % 3 > 0),
-                        "unlock": partial(memory.unlock, key),
-                        "insert": partial(memory.insert, value),
-                        "first_row": memory.first_row,
-                        "double": memory.double_all,
-                    }[kind]()
-                )
-        return tuple(results)
-
-    def operation():
-        return generator.choice(kinds), generator.choice("xxy"), next(unique), generator.random() < 0.2
-
-    return [partial(execute, [operation() for _ in range(length)]) for length in lengths]
 
 
 @pytest.mark.slow

@@ -7,8 +7,7 @@ from fencepost.schedules.recall import Recall
 from fencepost.schedules.search import Search, learning
 from fencepost.schedules.strategies import serial
 from fencepost.schedules.windows import Promise, find_windows, through_windows
-from tests.schedules.memory import Memory
-from tests.schedules.test_search import increment, random_program
+from tests.schedules.memory import Memory, increment, random_program
 
 
 @pytest.fixture

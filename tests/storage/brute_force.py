@@ -6,8 +6,8 @@ from typing import NamedTuple
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
+from fencepost.schedules.strategies import replay
 from fencepost.schedules.threads import ThreadHost
-from tests.schedules.test_search import every_schedule
 
 
 class Exploration(NamedTuple):
@@ -97,3 +97,15 @@ def mirrored(outcomes):
 
 def _results(execution):
     return tuple(repr(outcome.error) if outcome.error else outcome.value for outcome in execution.outcomes.values())
+
+
+def every_schedule(run):
+    """Enumerate the schedules in the plainest way, as a reference."""
+    prefixes = [()]
+    while prefixes:
+        prefix = prefixes.pop()
+        execution = run(replay(prefix))
+        yield execution
+        for index in range(len(prefix), len(execution.steps)):
+            step = execution.steps[index]
+            prefixes += [(*execution.schedule[:index], actor) for actor in step.enabled if actor != step.actor]

@@ -10,7 +10,7 @@ from fencepost.gate.runner import Runner
 from tests.gate.queues import featured
 from tests.gate.queues.featured import CANCEL, DELAYS, PRIORITIES, further, limits
 from tests.gate.queues.leased import check_file
-from tests.gate.queues.test_guarantees import QUICK, UNIQUE, USUAL, function_of, named, problems_of, python
+from tests.gate.queues.support import QUICK, UNIQUE, USUAL, function_of, named, problems_of, python
 
 pytestmark = pytest.mark.integration
 slow = pytest.mark.slow

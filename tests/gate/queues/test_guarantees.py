@@ -2,9 +2,6 @@
 
 import json
 import re
-import subprocess
-import sys
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -14,13 +11,11 @@ from fencepost.gate.results import Check, Reproduction, Status
 from fencepost.gate.runner import Runner, RunSettings
 from tests.check_files import write_check_file
 from tests.gate.queues import leased
+from tests.gate.queues.support import QUICK, UNIQUE, USUAL, function_of, named, problems_of, python
 
 pytestmark = pytest.mark.integration
 slow = pytest.mark.slow
 
-QUICK = RunSettings(effort=0.01)
-USUAL = "a lease of 60 s, a backoff of 5 s, 3 attempts"
-UNIQUE = "an equal job is dropped"
 LOST_LEASE = ["one-holder", "holder-accepted"]
 CORRECT = {
     leased.Ordinary: USUAL,
@@ -46,25 +41,6 @@ CORRECT = {
     leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
     leased.Maildir: "a lease of 30 s, 12 or more attempts",
 }
-
-
-def problems_of(runner, checks):
-    """Return the results that are neither passed nor skipped, by the name of the check."""
-    results = {check.name: runner.run(replace(check, effort=0.2)) for check in checks}
-    return {name: result for name, result in results.items() if result.status.is_problem}
-
-
-def python(*arguments, directory=None):
-    command = [sys.executable, *arguments]
-    return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
-
-
-def function_of(result):
-    return result.finding.diagnostic.location.function.split(".")[-1]
-
-
-def named(cls):
-    return getattr(cls, "__name__", None)
 
 
 @slow

@@ -12,13 +12,12 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Inbox, Topic
 from fencepost.drivers.resp import encode_commands
 from fencepost.storage.files.opens import FileOpenInterceptor
-from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.interception.failpoints import on_failpoint
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.redis.clock import MAX_PACKETS_PER_MS, ClockSync
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.server_clock import ServerClock
-from tests.storage.redis.test_own_server import start_storage
+from tests.storage.redis.support import connect, start_storage
 
 NULL_ARRAY = b"*-1\r\n"
 READ_TIME = "return redis.call('TIME')"
@@ -38,12 +37,6 @@ def instruments():
 @pytest.fixture
 def directory(tmp_path):
     return tmp_path / "storage"
-
-
-def connect(storage, directory):
-    """Return a plain connection to the server. Only a test that fails reaches its timeout."""
-    url = ServerURL.parse(storage.address(directory))
-    return socket.create_connection((url.host, url.port), timeout=30)
 
 
 def microseconds(reading):

@@ -3,16 +3,15 @@
 from pathlib import Path
 
 import pytest
-import redis
 
 from fencepost.base.errors import ConfigError
 from fencepost.storage import server_process
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.redis.connection import RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
-from fencepost.storage.redis.storage import Redis
 from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.faketime import Faketime, provide_libfaketime
+from tests.storage.redis.support import start_storage
 
 
 def test_the_server_listens_only_on_loopback(server):
@@ -47,16 +46,6 @@ def test_a_killed_server_leaves_no_files_of_libfaketime(tmp_path, resources):
     server.process.stop()
     assert server.clock is not None
     assert list(Path("/dev/shm").glob(f"*faketime_*_{server.process.pid}")) == []  # noqa: S108 - libfaketime's choice
-
-
-def start_storage(instruments, resources, directory):
-    """Return an empty storage and an intercepted client of it, with Python's clock frozen."""
-    storage = Redis(instruments, resources, None)
-    for interceptor in storage.interceptors():
-        resources.enter_context(interceptor.installed())
-    resources.enter_context(instruments.clock.frozen())
-    storage.restore(directory, None)
-    return storage, resources.enter_context(redis.Redis.from_url(storage.address(directory)))
 
 
 def test_an_expired_key_is_back_after_restoring_an_earlier_time(tmp_path, resources):

@@ -17,8 +17,7 @@ from fencepost.storage.redis import interceptor
 from fencepost.storage.redis.connection import AdminConnection
 from fencepost.storage.redis.responses import DELIVERY_MS, pause
 from fencepost.storage.time.clock import START
-from tests.storage.redis.test_clock import connect
-from tests.storage.redis.test_own_server import start_storage
+from tests.storage.redis.support import connect, start_storage
 
 STALL_S = 0.2
 LEASE_MS = 100  # shorter than a stall

@@ -1,7 +1,6 @@
 """The hooks that see each request change nothing for a test, however that calls its application."""
 
 import asyncio
-import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import flask
@@ -13,15 +12,9 @@ from starlette.routing import Route
 from fencepost.web.adapters.frameworks import flask as flask_requests
 from fencepost.web.adapters.frameworks import starlette as starlette_requests
 from fencepost.web.data.units import Production
+from tests.web.adapters.support import recorded_by
 
 pytestmark = pytest.mark.unit
-
-
-@contextlib.contextmanager
-def recorded_by(framework, module):
-    requests = []
-    with framework.hook(lambda request: contextlib.nullcontext(requests.append(request)), module):
-        yield requests
 
 
 def test_a_body_that_is_not_announced_is_not_awaited():

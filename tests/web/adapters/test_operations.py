@@ -17,7 +17,7 @@ from fencepost.web.adapters.frameworks.base import HttpResponse
 from fencepost.web.adapters.frameworks.operations import Operation, operation_of
 from fencepost.web.data.recordings import without_operation
 from fencepost.web.data.units import Production
-from tests.web.adapters.test_frameworks import recorded_by
+from tests.web.adapters.support import recorded_by
 
 PAY = {"query": "mutation { pay }"}
 

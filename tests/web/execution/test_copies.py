@@ -1,6 +1,5 @@
 """A snapshot of the test's database, the schema that is made from it, and the rows that arrive in the copy."""
 
-import asyncio
 import contextlib
 import enum
 import random
@@ -14,7 +13,6 @@ import psycopg
 import pytest
 import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql
-from sqlalchemy.ext.asyncio import create_async_engine
 
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.strategies import serial
@@ -30,6 +28,7 @@ from fencepost.web.execution.database.copies import Copies, literal_for
 from fencepost.web.execution.replayer import Workspace
 from fencepost.web.recording.snapshots import take_snapshot
 from fencepost.web.scenarios.rivals.rows import RowGraph
+from tests.web.execution.engines import engine_for, with_connection
 
 
 @pytest.fixture(scope="module")
@@ -48,14 +47,6 @@ def copy_of(server, tmp_path_factory):
             return copy
 
         yield copy_of
-
-
-def engine_for(server, database, driver="psycopg2"):
-    url = sa.make_url(server.url.text).set(drivername=f"postgresql+{driver}", database=database)
-    if driver == "pg8000" and server.url.endpoint.is_unix:
-        url = url.set(query={"unix_sock": server.url.endpoint.host})
-    create = create_async_engine if driver == "asyncpg" else sa.create_engine
-    return create(url, poolclass=sa.NullPool)
 
 
 def sqlite_snapshot(script):
@@ -197,18 +188,6 @@ def source(server):
         VALUES.create(connection)
         connection.exec_driver_sql("ALTER TABLE round_trip ALTER too_long TYPE text")
     return name
-
-
-def with_connection(engine, function):
-    if not engine.dialect.is_async:
-        with engine.connect() as connection:
-            return function(connection)
-
-    async def run():
-        async with engine.connect() as connection:
-            return await connection.run_sync(function)
-
-    return asyncio.run(run())
 
 
 @pytest.mark.parametrize("driver", ["psycopg2", "psycopg", "pg8000", "asyncpg"])

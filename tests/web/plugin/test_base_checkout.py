@@ -11,7 +11,7 @@ from fencepost.web.plugin.base_revision import checkout as checkout_module
 from fencepost.web.plugin.base_revision.checkout import Checkout
 from fencepost.web.plugin.base_revision.respondent import Errand, Respondent
 from fencepost.web.recording.edits.git import working_tree
-from tests.web.recording.test_edits import commit_all
+from tests.web.repositories import commit_all
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import xml.etree.ElementTree as ET
 import psutil
 import pytest
 
-from tests.web.plugin.test_django_runner import RUNNER, manage
-from tests.web.recording.test_edits import commit_all
+from tests.web.plugin.django_runner import RUNNER, manage
+from tests.web.repositories import commit_all
 
 pytestmark = pytest.mark.slow
 

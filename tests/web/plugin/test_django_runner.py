@@ -1,44 +1,20 @@
 """``manage.py test --testrunner fencepost.django.Runner``."""
 
-import json
-import os
 import shlex
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.web.plugin.django_runner.command import ManageCommand
-from tests.web.conftest import Outcome
-from tests.web.recording.test_edits import commit_all
+from tests.web.plugin.django_runner import RUNNER, manage
+from tests.web.repositories import commit_all
 
-RUNNER = "--testrunner fencepost.django.Runner"
 PASSING = "outcomes.Mixed.test_passes"
 
 
 @pytest.fixture
 def desk(project):
     return project("django_runner")
-
-
-def manage(project, arguments, **variables):
-    report = project.directory / "fencepost-results" / "web.json"
-    report.unlink(missing_ok=True)
-    process = subprocess.run(  # noqa: S603 - our own command
-        [sys.executable, "manage.py", "test", *shlex.split(arguments)],
-        cwd=project.directory,
-        env={**os.environ, SERVER_VARIABLE: choose_server(None).url.text, **variables},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-    )
-    print(process.stdout)  # pytest shows it if the test fails
-    assert not (project.directory / "production.db").exists()
-    content = json.loads(report.read_text()) if report.exists() else {}
-    return Outcome(project.directory, process.returncode, process.stdout, content)
 
 
 @pytest.mark.integration

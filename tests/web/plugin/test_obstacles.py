@@ -18,7 +18,7 @@ from fencepost.web.execution.branches import receive
 from fencepost.web.execution.replayer import Workspace
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
-from tests.web.service.test_coordinator import job_for, obstacles
+from tests.web.service.support import job_for, obstacles
 
 
 @pytest.mark.parametrize(("error", "kind"), [(KeyError(), InternalFailure), (Stalled(), Aborted)])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.web.recording.test_edits import commit_all
+from tests.web.repositories import commit_all
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import xml.etree.ElementTree as ET
 import psutil
 import pytest
 
-from tests.web.recording.test_edits import commit_all
+from tests.web.repositories import commit_all
 
 pytestmark = pytest.mark.slow
 

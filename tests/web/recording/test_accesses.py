@@ -8,7 +8,7 @@ import sqlalchemy
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.web.adapters.orms.sqlalchemy import hook
 from fencepost.web.recording.traces import RequestTrace
-from tests.web.execution.test_copies import engine_for, with_connection
+from tests.web.execution.engines import engine_for, with_connection
 
 
 def trace_of(connection, sql):

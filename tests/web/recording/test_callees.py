@@ -4,7 +4,8 @@ import pytest
 
 from fencepost.web.recording.edits.git import working_tree
 from fencepost.web.recording.edits.impact import impact_of
-from tests.web.recording.test_edits import commit_all, impact_in
+from tests.web.recording.support import impact_in
+from tests.web.repositories import commit_all
 
 pytestmark = pytest.mark.unit
 

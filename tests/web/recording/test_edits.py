@@ -2,9 +2,7 @@
 
 import contextlib
 import importlib
-import subprocess
 import sys
-from dataclasses import dataclass
 from types import SimpleNamespace
 
 import jinja2
@@ -13,11 +11,13 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.results import Results
 from fencepost.web.recording.edits.definitions import definitions_in, differing, parse
-from fencepost.web.recording.edits.git import WorkingTree, working_tree
+from fencepost.web.recording.edits.git import working_tree
 from fencepost.web.recording.edits.impact import impact_of
 from fencepost.web.recording.edits.modules import Modules
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.traces import RequestTrace
+from tests.web.recording.support import impact_in
+from tests.web.repositories import commit_all
 
 MODULE = '''"""Views."""
 from locks import row_lock as lock
@@ -56,17 +56,6 @@ urlpatterns = [path("a", helper), path("b", include([path("c", View)]))]
 if __name__ == "__main__":
     main()
 '''
-
-
-def git(directory, *arguments):
-    identity = ["-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
-    subprocess.run(["git", *identity, *arguments], cwd=directory, check=True, capture_output=True)  # noqa: S603, S607
-
-
-def commit_all(directory):
-    git(directory, "init")
-    git(directory, "add", "--all")
-    git(directory, "commit", "--message=Begin")
 
 
 @pytest.mark.parametrize(
@@ -115,21 +104,6 @@ PROJECT = {
     "shop/urls.py": "from . import views\nurlpatterns = [path('pay', views.pay),\npath('other', views.other)]",
 }
 IMPORT = "from shop.money import credit\n"
-
-
-@dataclass(frozen=True)
-class EditedTree(WorkingTree):
-    def read_old(self, file):
-        return self.read(file).replace(b"new", b"old")
-
-
-def impact_in(directory, files):
-    """A file has changed if it contains ``new``, which used to be ``old``."""
-    for name, source in files.items():
-        (directory / name).parent.mkdir(parents=True, exist_ok=True)
-        (directory / name).write_text(source)
-    changed = [name for name, source in files.items() if "new" in source]
-    return impact_of(EditedTree(directory, "", list(files), changed, former_modes={}), ["test_*.py"])
 
 
 def impact_of_new_credit(directory, files):

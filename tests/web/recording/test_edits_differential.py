@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from tests.web.recording.test_edits import commit_all
+from tests.web.repositories import commit_all
 
 IMPORTS = """
 from django.db import connection, transaction

@@ -11,7 +11,7 @@ from fencepost.web.recording.edits.git import working_tree
 from fencepost.web.recording.edits.impact import impact_of
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.traces import RequestTrace
-from tests.web.recording.test_edits import commit_all, git
+from tests.web.repositories import commit_all, git
 
 pytestmark = pytest.mark.unit
 

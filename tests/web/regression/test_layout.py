@@ -18,7 +18,7 @@ from fencepost.web.explanation.regression_tests.probes import Probe
 from fencepost.web.explanation.regression_tests.source import examination_lines
 from fencepost.web.scenarios.rivals.rival import Rival, RivalKind
 from fencepost.web.triage.harm import Harm
-from tests.web.regression.test_regression_tests import finding
+from tests.web.regression.support import finding
 
 PIECES = ["a", "l", "id", "order", "subscription", "_", "_", "/", " ", "'", '"', "\\", "{x}", "ö", "注文", "fencepost."]
 

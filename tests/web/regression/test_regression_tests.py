@@ -3,13 +3,9 @@
 import ast
 from types import SimpleNamespace
 from unittest import mock
-from xml.etree import ElementTree as ET
 
 import pytest
 
-from fencepost.findings.diagnostics import Diagnostic
-from fencepost.findings.kinds import Kind, Symptom, Trigger
-from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.options import Options
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
 from fencepost.web.data.results import Results
@@ -17,14 +13,9 @@ from fencepost.web.data.rules import Rule
 from fencepost.web.explanation.regression_tests.probes import Probe
 from fencepost.web.explanation.regression_tests.source import Source
 from fencepost.web.explanation.regression_tests.writer import RegressionTestWriter
+from tests.web.regression.support import finding, outcomes
 
 BUYING = "checks/sales/test_sales.py::Buying::test_needs_a_login"
-
-
-def outcomes(path):
-    """Return the message of each test in a JUnit file. It is empty if the test has passed."""
-    cases = ET.parse(path).iter("testcase")  # noqa: S314 - pytest has written it
-    return {case.get("name"): "".join(f"{child.tag}: {child.get('message')}" for child in case) for case in cases}
 
 
 @pytest.mark.integration
@@ -50,20 +41,6 @@ def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     for name, message in expected.items():
         assert message in found[name]
     assert not (kiosk.directory / "conflicts").exists()
-
-
-def finding(endpoint="POST /buy", *, rule=Rule.HARM):
-    return Finding(
-        affects=frozenset({"response"}),
-        symptom=Symptom.LOST_UPDATE,
-        scenario=Scenario.DOUBLE_SUBMIT,
-        subject="product",
-        rule=rule,
-        endpoints=[endpoint],
-        test=f"test_shop.py::test_buy[{endpoint}]",
-        diagnostic=Diagnostic(kind=Kind.LOST_UPDATE, trigger=Trigger.CONCURRENCY, message=f"{endpoint} is incorrect"),
-        schedule=(),
-    )
 
 
 @pytest.mark.parametrize("text", ['"""', "\\", "a'\nb", "{x}", "<int:pk>", "größe", "class", "2fa", "check", "x" * 200])

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from tests.web.conftest import PROJECTS, Project
-from tests.web.regression.test_regression_tests import outcomes
+from tests.web.regression.support import outcomes
 
 pytestmark = pytest.mark.slow
 

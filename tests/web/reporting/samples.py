@@ -9,6 +9,7 @@ from fencepost.findings import styles
 from fencepost.findings.accepted import Accepted
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Symptom, Trigger
+from fencepost.web.data import obstacles
 from fencepost.web.data.findings import Finding, Scenario, Trail
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.results import EndpointResult, Exploration, Results
@@ -18,6 +19,24 @@ from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.terminal import summary_lines
 
 TEST = "test_shop.py::test_buy"
+
+ENTRY = """\
+[[finding]]
+place = "shop/views.py::buy"
+subject = "product"
+hazard = "race"
+symptom = "lost-update"
+affects = ["product.stock"]
+endpoints = ["POST /buy"]
+test = "test_shop.py::test_buy"
+reason = ""
+"""
+"""An entry of ``fencepost-accepted.toml`` for the default ``race()``."""
+
+KINDS = [
+    each for each in vars(obstacles).values() if isinstance(each, type) and issubclass(each, obstacles.NotExamined)
+]
+"""Every class of obstacle."""
 
 
 def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int = 17, **changes: Any) -> Finding:

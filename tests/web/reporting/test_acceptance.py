@@ -21,6 +21,7 @@ from fencepost.web.reporting.causes import key_of
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.reach import Effort
 from tests.web.reporting.samples import (
+    ENTRY,
     TEST,
     accepting,
     blocked,
@@ -39,17 +40,6 @@ pytestmark = pytest.mark.unit
 FILE = Path("accepted.toml")
 OTHER_TEST = "test_shop.py::test_other"
 UNSUPPORTED = {"PUT /report": blocked(UnsupportedStack("uses several databases"))}
-ENTRY = """\
-[[finding]]
-place = "shop/views.py::buy"
-subject = "product"
-hazard = "race"
-symptom = "lost-update"
-affects = ["product.stock"]
-endpoints = ["POST /buy"]
-test = "test_shop.py::test_buy"
-reason = ""
-"""
 
 
 def accept(results, scope=None, **options):

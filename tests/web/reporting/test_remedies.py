@@ -7,8 +7,7 @@ import pytest
 from fencepost.web.data.obstacles import Aborted, Blocked
 from fencepost.web.data.results import Results
 from fencepost.web.data.rules import Rule
-from tests.web.reporting.samples import blocked, report_of, text_of
-from tests.web.reporting.test_verdict import KINDS
+from tests.web.reporting.samples import KINDS, blocked, report_of, text_of
 
 pytestmark = pytest.mark.unit
 

@@ -13,13 +13,10 @@ from fencepost.web.data.units import FunctionName
 from fencepost.web.data.writes import Use
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.verdict import Doubt
-from tests.web.reporting.samples import blocked, examined, race, report_of, results_of, text_of, whole_suite
+from tests.web.reporting.samples import KINDS, blocked, examined, race, report_of, results_of, text_of, whole_suite
 
 pytestmark = pytest.mark.unit
 
-KINDS = [
-    each for each in vars(obstacles).values() if isinstance(each, type) and issubclass(each, obstacles.NotExamined)
-]
 
 # Beside a healthy endpoint, one is: not examined; partly examined; accepted; in a project that only uses SQLite.
 STATUSES = {

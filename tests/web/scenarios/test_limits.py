@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.web.scenarios.rivals.limits import MAX_REQUESTS, Answer, last_accepted
-from tests.web.scenarios.test_two_users import contentions
+from tests.web.scenarios.support import contentions
 
 
 @pytest.mark.parametrize("limit", [1, 2, 3, 10, 11, 100, 1000, 2500, MAX_REQUESTS])

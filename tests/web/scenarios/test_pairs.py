@@ -15,7 +15,8 @@ from fencepost.web.data.translation import Swap
 from fencepost.web.data.writes import assigned_columns
 from fencepost.web.scenarios.pairs.staging import OWN_LOCKS, _works_alone
 from fencepost.web.service import pool as pools
-from fencepost.web.service.pool import Member, Pool
+from fencepost.web.service.pool import Pool
+from tests.web.scenarios.support import chosen_by, member_with
 
 EXPECTED = {
     ("cancel", "pay"): "although one should get 409",
@@ -74,29 +75,6 @@ def test_the_regression_tests_of_pairs_pass_after_the_fixes(project):
         ]
     )
     assert market.run_regression_tests() == ([], 3)
-
-
-class Checkpoint:
-    is_open = True
-
-    def close(self):
-        self.is_open = False
-
-
-def member_with(endpoint, footprint, *, is_partner=False):
-    recording = SimpleNamespace(
-        endpoint=endpoint, test=endpoint, is_partner=is_partner, is_discovered=False, is_refused=False
-    )
-    return Member(recording, Checkpoint(), is_other_payload=False, footprint=footprint)
-
-
-def chosen_by(pool, members):
-    chosen = []
-    for step in [*(pool.add(member) for member in members), pool.drain()]:
-        for choice in step:
-            assert all(member.checkpoint.is_open for member in choice)
-            chosen.append(pair_of(*(member.recording.endpoint for member in choice)))
-    return chosen
 
 
 @pytest.mark.unit

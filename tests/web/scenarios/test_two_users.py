@@ -3,15 +3,7 @@
 import pytest
 
 from fencepost.web.scenarios.rivals.worklist import ALREADY_FOUND, SAME_FOR_ALL
-
-
-def contentions(outcome):
-    """Return what each finding and each note is about. A list would show one that is reported twice."""
-    found = [
-        (finding["endpoints"][0], finding["symptom"], finding["subject"], finding["contest"])
-        for finding in outcome.report["findings"]
-    ]
-    return sorted(found, key=lambda each: each[0])
+from tests.web.scenarios.support import contentions
 
 
 def scenarios(outcome, endpoint):

@@ -11,8 +11,7 @@ from fencepost.web.service.accounting import NOT_SUBMITTED, UNREPEATABLE
 from fencepost.web.service.backlog import NOT_REACHED
 from fencepost.web.service.coordinator import Coordinator
 from tests.web.reporting.samples import report_of
-from tests.web.service.test_coordinator import drain, obstacles, submit
-from tests.web.service.test_reruns import unit
+from tests.web.service.support import drain, obstacles, submit, unit
 
 pytestmark = pytest.mark.unit
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import random
-from dataclasses import replace
 from itertools import permutations
 from unittest import mock
 
@@ -10,60 +9,17 @@ import pytest
 
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.footprints import Footprint
-from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote, ResultsOfTest
-from fencepost.web.data.obstacles import NotExamined
+from fencepost.web.data.jobs import Await, Goal, JobState, ResultsOfTest
 from fencepost.web.data.options import Options
-from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
 from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.service import coordinator as coordinators
 from fencepost.web.service import pairing, reviews
 from fencepost.web.service.backlog import CUT_SHORT, NOT_REACHED, PASSED_OVER
 from fencepost.web.service.coordinator import Coordinator
 from fencepost.web.service.deduplication import MAX_ATTEMPTS
+from tests.web.service.support import advance, drain, is_reached, note_of, obstacles, offer, reviews_of, submit
 
 pytestmark = pytest.mark.unit
-
-
-def job_for(*endpoints, features=None, is_partner=False, **details):
-    requests = [
-        RecordedUnit(
-            endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}), is_partner=is_partner
-        )
-        for name in endpoints
-    ]
-    return Job(requests=requests, features=frozenset(features or [endpoints]), **details)
-
-
-def submit(coordinator, *endpoints, checkpoints=(), **details):
-    job = job_for(*endpoints, **details)
-    if coordinator.is_wanted(IsWanted(job.features, job.endpoint)):
-        coordinator.add(job, checkpoints)
-
-
-def advance(coordinator, *, examiner=0, stages=1, failing=()):
-    """Run one stage, and return the endpoint of its job."""
-    taken = coordinator.take(examiner)
-    state = JobState(is_examined=True, is_finished=taken.stages + 1 == stages or taken.job.is_pair)
-    if taken.job.endpoint in failing:
-        state = JobState()
-        state.fail(taken.job, NotExamined("fails"))
-    coordinator.put_back(taken, state)
-    return taken.job.endpoint
-
-
-def is_reached(coordinator, goal):
-    return coordinator.wait(Await(goal, timeout_s=0)).may_go_on
-
-
-def drain(coordinator, **details):
-    order = []
-    while not is_reached(coordinator, Goal.END):
-        order.append(advance(coordinator, **details))
-    return order
-
-
-def obstacles(results):
-    return {name: list(map(str, endpoint.obstacles)) for name, endpoint in results.endpoints.items()}
 
 
 def test_each_request_has_a_stage_before_any_has_two_and_fixtures_come_last():
@@ -199,36 +155,6 @@ def test_out_of_time_nobody_waits_and_the_job_that_has_had_most_makes_room(monke
     results = coordinator.results()
     assert obstacles(results) == {"a": [CUT_SHORT], "c": [NOT_REACHED]}
     assert (results.unfinished, results.is_out_of_time) == (2, True)
-
-
-def offer(coordinator, endpoint, tables):
-    """Return the checkpoint of a new reader."""
-    checkpoint = mock.Mock()
-    coordinator.add_reader(replace(job_for(endpoint).requests[0], used_tables=frozenset(tables)), checkpoint)
-    return checkpoint
-
-
-def note_of(name):
-    """Return a note about the table that the name of its endpoint begins with."""
-    return OpenNote(
-        has_right_row_count=False,
-        cause=(name[0],),
-        requests=(("", name, 1),),
-        tables=frozenset(name[0]),
-        asked=frozenset(),
-    )
-
-
-def reviews_of(coordinator):
-    """Run the jobs, each with a note, and return the readers that they get."""
-    readers = {}
-    while not is_reached(coordinator, Goal.END):
-        taken = coordinator.take(0)
-        name = taken.job.endpoint
-        if taken.review:
-            readers[name] = [reader.endpoint for reader in taken.review.readers]
-        coordinator.put_back(taken, JobState(is_examined=True, is_finished=name in readers, open_notes=[note_of(name)]))
-    return readers
 
 
 @pytest.mark.parametrize("names", list(permutations(["a1", "a2", "b1", "c1"])), ids="".join)

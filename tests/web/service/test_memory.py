@@ -6,13 +6,11 @@ from unittest import mock
 
 import pytest
 
-from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import Goal, JobState
 from fencepost.web.data.options import Options
-from fencepost.web.service import pool as pools
 from fencepost.web.service.coordinator import Coordinator
 from fencepost.web.service.memory import Measurement, Pressure
-from tests.web.service.test_coordinator import advance, drain, is_reached, note_of, offer, reviews_of, submit
+from tests.web.service.support import advance, drain, is_reached, note_of, offer, reviews_of, run_suite, submit
 
 
 def measure(coordinator, *pressures):
@@ -83,33 +81,6 @@ def test_a_note_that_cannot_wait_for_readers_is_reported():
     release_one_fork(coordinator)
     assert reviews_of(coordinator) == {"a": []}
     assert coordinator.results().omissions == {"the readers for a note at a"}
-
-
-def run_suite(seed, options, after_test=lambda _coordinator: None):
-    """Submit requests with random footprints, and return the pairs that are raced, and the results."""
-    rng = random.Random(seed)
-    coordinator = Coordinator(options)
-    pairs = []
-
-    def finish_jobs():
-        while not is_reached(coordinator, Goal.END):
-            taken = coordinator.take(0)
-            footprint = None
-            if taken.job.is_pair:
-                pairs.append(" with ".join(request.endpoint for request in taken.job.requests))
-            else:
-                tables = rng.sample("abcdef", 2)
-                footprint = Footprint(read=frozenset(tables), changed=frozenset((table, "x") for table in tables))
-            coordinator.put_back(taken, JobState(is_examined=True, is_finished=True, footprint=footprint))
-
-    with mock.patch.object(pools, "MAX_MEMBERS", 6):
-        for number in range(16):
-            submit(coordinator, str(number), checkpoints=[mock.Mock()])
-            finish_jobs()
-            after_test(coordinator)
-        coordinator.note_end_of_tests()
-        finish_jobs()
-    return pairs, coordinator.results()
 
 
 @pytest.mark.unit

@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.service.pool import MAX_MEMBERS, Pool
-from tests.web.scenarios.test_pairs import chosen_by, member_with
+from tests.web.scenarios.support import chosen_by, member_with
 
 pytestmark = pytest.mark.unit
 

@@ -7,22 +7,11 @@ import pytest
 
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.results import pair_of
-from fencepost.web.data.traced import TracedUnit
 from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use
 from fencepost.web.service import reruns
+from tests.web.service.support import unit
 
 pytestmark = pytest.mark.unit
-
-
-def unit(test, updates="", reads="", *, endpoint=None, lines=None, **details):
-    """Each letter is a table."""
-    endpoint = endpoint or f"POST /{test}"
-    writes = frozenset(Use(Verb.UPDATE, table, lines or (endpoint,)) for table in updates)
-    defaults = {"is_affected": False, "may_be_partner": bool(updates), "may_be_reader": not updates}
-    tables = frozenset(updates + reads)
-    return TracedUnit(
-        test=test, endpoint=endpoint, path=(endpoint, writes), writes=writes, tables=tables, **defaults | details
-    )
 
 
 def test_nothing_is_recorded_unless_an_affected_unit_writes():

@@ -11,7 +11,7 @@ from fencepost.web.data.results import Results
 from fencepost.web.data.shards import Shard
 from fencepost.web.service.shares import keep_share
 from tests.web.reporting.samples import blocked, examined
-from tests.web.service.test_memory import run_suite
+from tests.web.service.support import run_suite
 
 SHARDS = [Shard(number, 3) for number in (1, 2, 3)]
 
