@@ -2,9 +2,9 @@
 
 import pytest
 
-from fencepost.gate.runner import Status
+from fencepost.findings.kinds import Kind
 from tests.check_files import write_check_file
-from tests.gate.techniques.support import assert_technique_passes, run_technique
+from tests.gate.techniques.support import assert_technique_passes, first_failure
 
 pytestmark = pytest.mark.slow
 
@@ -39,5 +39,6 @@ def test_files_that_are_written_independently_may_be_lost_independently(tmp_path
 
 
 def test_a_copy_must_not_survive_without_its_original(tmp_path):
-    results = run_technique(write_check_file(tmp_path, FILES + DEPENDENT), "power_cut")
-    assert any(result.status is Status.FAILED for result in results)
+    result = first_failure(write_check_file(tmp_path, FILES + DEPENDENT), "power_cut")
+    assert result.finding.diagnostic.kind is Kind.PARTIAL_WRITE
+    assert result.message.startswith("copy() ")
