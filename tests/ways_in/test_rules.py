@@ -15,8 +15,25 @@ RACY = """
     sql(f"UPDATE counter SET n = {n + 1}")
 """
 
+LOST_UPDATE = {
+    ways.race: "lost-update",
+    ways.gate: "lost-update",
+    ways.gate_on_queue: "broken-guarantee",
+    ways.gate_on_worker: "job-duplicated",
+    ways.plugin_on_view: "lost-update",
+    ways.plugin_on_command: "lost-update",
+}
+"""The kind that each way reports for a lost update. Queues and whole workers are judged by what happens to a job."""
 
-@pytest.fixture(params=[ways.race, ways.gate, ways.plugin_on_view, ways.plugin_on_command])
+each_check_file_with_calls = pytest.mark.parametrize("way", [ways.gate, ways.gate_on_queue])
+
+
+def explores_schedules(way):
+    """Return whether the way can be complete. A whole worker meets single faults, so it must never claim that."""
+    return way is not ways.gate_on_worker
+
+
+@pytest.fixture(params=LOST_UPDATE)
 def way(request):
     return request.param
 
@@ -29,7 +46,7 @@ def project(tmp_path):
 def test_correct_code_passes_completely(way, project):
     project.write(ATOMIC)
     outcome = way(project)
-    assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), True)
+    assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), explores_schedules(way))
 
 
 def test_a_hidden_commit_leaves_the_search_incomplete(way, project):
@@ -52,8 +69,9 @@ WARMS_CACHE = """
 
 def test_a_cache_that_only_a_race_fills_does_not_end_the_search(way, project):
     project.write(WARMS_CACHE, "settings = []")
-    outcome = way(project)
-    assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), True)
+    # The retries need a second preemption, which the races of a queue get only from what remains of the budget.
+    outcome = way(project, effort=4) if way is ways.gate_on_queue else way(project)
+    assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), explores_schedules(way))
 
 
 def test_secrets_are_in_no_output(way, project, monkeypatch):
@@ -66,37 +84,50 @@ def test_secrets_are_in_no_output(way, project, monkeypatch):
     """
     project.write(body, "import os\nPHRASE, TOKEN = os.environ['FIRST'], os.environ['SECOND']")
     outcome = way(project)
-    assert outcome.kinds == {"lost-update"}
+    assert outcome.kinds == {LOST_UPDATE[way]}
     assert "'***'" in outcome.output
-    files = [path.read_text() for path in (project.directory / RESULTS).glob("*.*") if path.is_file()]
-    assert not [text for text in (outcome.output, *files) if phrase in text or token in text]
+    assert not [text for text in (outcome.output, *project.reports()) if phrase in text or token in text]
 
 
-def test_the_gate_shows_no_secret_argument_of_an_effect(project, monkeypatch):
+@each_check_file_with_calls
+def test_the_gate_shows_no_secret_argument_of_an_effect(way, project, monkeypatch):
     monkeypatch.setenv("KEY", "open sesame")
     body = """
         if not sql("SELECT n FROM counter").scalar():
             sign(private_key=os.environ["KEY"])
-            sql("UPDATE counter SET n = 1")
+        sql("UPDATE counter SET n = n + 1")
     """
     project.write(body, "import os\ndef sign(private_key): pass")
-    with (project.directory / "check_app.py").open("a") as check_file:
-        check_file.write("EFFECTS = [app.sign]\n")
-    output = ways.gate(project).output
+    project.add_to_check_files("EFFECTS = [app.sign]\n")
+    output = way(project).output
     assert "sign(private_key='***')" in output
     assert "sesame" not in output
 
 
-def test_effects_that_differ_only_in_a_hidden_argument_are_told_apart(project):
+def test_a_whole_worker_shows_no_secret_argument_of_an_effect(project, monkeypatch):
+    """Its effects are told apart by their job alone, so it shows no argument, and the next rule cannot apply."""
+    monkeypatch.setenv("KEY", "open sesame")
+    project.write(RACY, "def sign(job, private_key): pass")
+    project.add_to_check_files("""
+        EFFECTS = [app.sign]
+        def complete(job):
+            app.sign(job, private_key=os.environ["KEY"])
+    """)
+    outcome = ways.gate_on_worker(project)
+    assert outcome.kinds == {"job-duplicated"}
+    assert not [text for text in (outcome.output, *project.reports()) if "sesame" in text]
+
+
+@each_check_file_with_calls
+def test_effects_that_differ_only_in_a_hidden_argument_are_told_apart(way, project):
     body = """
         n = sql("SELECT n FROM counter").scalar()
         sql("UPDATE counter SET n = n + 1")
         revoke(session_key=KEYS[n])
     """
     project.write(body, "KEYS = ['sesame ' + letter for letter in 'abcdefghij']\ndef revoke(session_key): pass")
-    with (project.directory / "check_app.py").open("a") as check_file:
-        check_file.write("EFFECTS = [app.revoke]\n")
-    outcome = ways.gate(project)
+    project.add_to_check_files("EFFECTS = [app.revoke]\n")
+    outcome = way(project)
     assert outcome.kinds == {"duplicate-effect"}
     assert "sesame" not in outcome.output
 
@@ -105,15 +136,17 @@ def test_an_installed_project_is_examined(way, project):
     project.write(RACY)
     project.install()
     outcome = way(project)
-    assert outcome.kinds == {"lost-update"}
-    assert "app.py:" in outcome.output
+    assert outcome.kinds == {LOST_UPDATE[way]}
+    # Other check files only adapt the code under test. That of a whole worker is its code, and precedes installed code.
+    blamed_file = "check_worker.py" if way is ways.gate_on_worker else "app.py"
+    assert f"{blamed_file}:" in outcome.output
     assert ("command command" in outcome.output) == (way is ways.plugin_on_command)
 
 
 @pytest.mark.parametrize("start", ["/* count */", "WITH one AS (SELECT 1)"])
 def test_a_write_is_recognized_behind_other_text(way, project, start):
     project.write(RACY.replace("UPDATE", f"{start} UPDATE"))
-    assert way(project).kinds == {"lost-update"}
+    assert way(project).kinds == {LOST_UPDATE[way]}
 
 
 @pytest.mark.parametrize("start", ["", "/* count */", "WITH one AS (SELECT 1)"])
@@ -126,6 +159,9 @@ def test_such_a_write_is_listed_if_the_plugin_cannot_examine_it(project, start):
     ("way", "name"),
     [
         *((ways.gate, name) for name in ("summary.md", "report.html", "verdict.json", "junit.xml")),
+        # All check files share the code that writes these, so one name is enough for the other two.
+        (ways.gate_on_queue, "summary.md"),
+        (ways.gate_on_worker, "report.html"),
         *((ways.plugin_on_view, name) for name in ("web.json", "web.html")),
     ],
 )

@@ -4,7 +4,7 @@ import contextlib
 import tempfile
 
 import app
-from sqlalchemy import NullPool, create_engine
+from sqlalchemy import NullPool, create_engine, text
 
 import fencepost
 
@@ -14,6 +14,12 @@ IS_POSTGRES = getattr(app, "STORAGE", "") == "postgresql"
 def connect(address):
     url = address if IS_POSTGRES else f"sqlite:///{address}"
     return create_engine(url, poolclass=NullPool, isolation_level="AUTOCOMMIT")
+
+
+def execute(engine, statement, **values):
+    with engine.connect() as connection:
+        result = connection.execute(text(statement), values)
+        return result.all() if result.returns_rows else []
 
 
 def seed(engine):
