@@ -98,6 +98,7 @@ def test_an_accepted_race_does_not_hide_a_race_in_another_function(tmp_path):
     assert functions_that_fail(tmp_path) == {"count_click"}
 
 
+@pytest.mark.essential
 def test_the_gate_and_the_plugin_keep_the_entries_of_each_other(tmp_path):
     (tmp_path / ACCEPTED).write_text(ENTRY)
     (tmp_path / FILE).write_text(COUNTERS)

@@ -159,6 +159,7 @@ def test_a_method_that_only_creates_the_file_with_example_values_gets_an_id(tmp_
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_an_existing_file_is_not_overwritten(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     (tmp_path / "check_box.py").write_text("mine")
@@ -220,6 +221,7 @@ class Box:
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_an_unfinished_draft_runs_nothing_but_what_the_user_has_filled_in(tmp_path):
     path = tmp_path / "check_box.py"
 
@@ -255,6 +257,7 @@ def test_an_unfinished_draft_runs_nothing_but_what_the_user_has_filled_in(tmp_pa
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_a_draft_that_cannot_open_the_class_is_written_with_the_exception(tmp_path):
     (tmp_path / "box.py").write_text(
         "class Box:\n"

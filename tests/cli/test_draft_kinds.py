@@ -46,6 +46,7 @@ def publish(): subprocess.run(["touch", __file__ + ".published", str(PRICES)])
 """
 
 
+@pytest.mark.essential
 def test_a_module_gets_its_paths_redirected_and_cannot_reach_outside(tmp_path):
     (tmp_path / "precious").write_text("mine")
     source, output = drafted(tmp_path, FILE_IN_A_VARIABLE, "shop")
@@ -59,6 +60,7 @@ def test_a_module_gets_its_paths_redirected_and_cannot_reach_outside(tmp_path):
     assert (tmp_path / "precious").read_text() == "mine"
 
 
+@pytest.mark.essential
 def test_a_constructor_that_reaches_outside_is_refused(tmp_path):
     (tmp_path / "shop.py").write_text(
         "import pathlib\n"

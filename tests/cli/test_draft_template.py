@@ -68,6 +68,7 @@ def test_the_flag_imports_nothing_and_the_gate_refuses_the_file_until_it_is_fill
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_only_the_flag_needs_no_name_and_it_overwrites_nothing(tmp_path):
     assert error_message(fencepost(tmp_path, "try")).startswith("MODULE[:CLASS] is missing")
     assert fencepost(tmp_path, "try", "--queue").returncode == 0
@@ -96,6 +97,7 @@ def test_a_failed_draft_of_a_queue_falls_back_to_the_template(tmp_path, source, 
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 @pytest.mark.parametrize(("name", "files"), [("shop:Broker", ["check_broker.py"]), ("shpo:Queue", [])])
 def test_the_fallback_replaces_no_file_and_writes_none_for_a_misspelled_name(tmp_path, name, files):
     (tmp_path / "shop.py").write_text("1 / 0")

@@ -74,6 +74,7 @@ def test_a_noexec_mount_does_not_stop_redis(mounts, tmp_path):
     assert process.returncode == 0, process.stdout
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize(
     "url", ["unix:///tmp/redis.sock", "mysql://me:s3cret@127.0.0.1/shop", "host=db password=s3cret"]
 )

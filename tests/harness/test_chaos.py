@@ -221,6 +221,7 @@ def test_a_failure_keeps_the_database_and_the_journal_as_the_kill_left_them(tmp_
     assert database.stat().st_size < size  # only this connection has rolled back
 
 
+@pytest.mark.essential
 def test_a_second_run_removes_a_stale_journal_but_no_copy_of_the_user(tmp_path):
     file = broken_copy(tmp_path, "worker", AFTER_CLAIM, "pass")
     arguments = ["--worker", file, "-k", "after-claim", "--seed", 0, "--results", tmp_path]

@@ -61,6 +61,7 @@ def assert_passes(databases, selection, **variables):
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_psycopg2_and_the_refusals(postgres):
     databases = {"default": postgres, "other": postgres | {"NAME": "other"}}
     assert_passes(databases, "test_", SHOP_WITHOUT_PSYCOPG="1")
@@ -75,6 +76,7 @@ def test_the_actors_reach_the_server_that_hostaddr_names(postgres, tmp_path):
     assert_passes({"default": settings}, "both_verdicts", SHOP_WITHOUT_PSYCOPG="1")
 
 
+@pytest.mark.essential
 def test_sqlite(tmp_path):
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(tmp_path / "real.db")}
     settings |= {"TEST": {"NAME": str(tmp_path / "test.db")}, "OPTIONS": {"transaction_mode": "IMMEDIATE"}}
@@ -83,6 +85,7 @@ def test_sqlite(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_outside_of_a_test_even_a_name_with_the_prefix_is_refused(postgres):
     process = run_python({"default": postgres | {"NAME": "test_shop"}}, "-c", RACE_WITHOUT_A_TEST)
     assert "Inconclusive: refusing to change the database test_shop" in process.stderr

@@ -74,6 +74,7 @@ def test_a_cache_that_only_a_race_fills_does_not_end_the_search(way, project):
     assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), explores_schedules(way))
 
 
+@pytest.mark.essential
 def test_secrets_are_in_no_output(way, project, monkeypatch):
     phrase, token = "open sesame", "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b"
     monkeypatch.setenv("FIRST", phrase)
@@ -89,6 +90,7 @@ def test_secrets_are_in_no_output(way, project, monkeypatch):
     assert not [text for text in (outcome.output, *project.reports()) if phrase in text or token in text]
 
 
+@pytest.mark.essential
 @each_check_file_with_calls
 def test_the_gate_shows_no_secret_argument_of_an_effect(way, project, monkeypatch):
     monkeypatch.setenv("KEY", "open sesame")
@@ -104,6 +106,7 @@ def test_the_gate_shows_no_secret_argument_of_an_effect(way, project, monkeypatc
     assert "sesame" not in output
 
 
+@pytest.mark.essential
 def test_a_whole_worker_shows_no_secret_argument_of_an_effect(project, monkeypatch):
     """Its effects are told apart by their job alone, so it shows no argument, and the next rule cannot apply."""
     monkeypatch.setenv("KEY", "open sesame")
@@ -118,6 +121,7 @@ def test_a_whole_worker_shows_no_secret_argument_of_an_effect(project, monkeypat
     assert not [text for text in (outcome.output, *project.reports()) if "sesame" in text]
 
 
+@pytest.mark.essential
 @each_check_file_with_calls
 def test_effects_that_differ_only_in_a_hidden_argument_are_told_apart(way, project):
     body = """
@@ -155,14 +159,18 @@ def test_such_a_write_is_listed_if_the_plugin_cannot_examine_it(project, start):
     assert re.search(r"not recorded;.*function app.act", ways.plugin(project, "test_indirect_call").output)
 
 
+def essential_case(*values):
+    return pytest.param(*values, marks=pytest.mark.essential)
+
+
 @pytest.mark.parametrize(
     ("way", "name"),
     [
-        *((ways.gate, name) for name in ("summary.md", "report.html", "verdict.json", "junit.xml")),
-        # All check files share the code that writes these, so one name is enough for the other two.
+        *(essential_case(ways.gate, name) for name in ("summary.md", "report.html", "verdict.json", "junit.xml")),
+        *(essential_case(ways.plugin_on_view, name) for name in ("web.json", "web.html")),
+        # All check files share the code that writes the reports, so one name is enough for these.
         (ways.gate_on_queue, "summary.md"),
         (ways.gate_on_worker, "report.html"),
-        *((ways.plugin_on_view, name) for name in ("web.json", "web.html")),
     ],
 )
 def test_a_foreign_report_is_not_replaced(way, project, name):

@@ -241,6 +241,7 @@ def add(client): client.set("n", total(client) + 1)
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("source", "variables"),
     [
@@ -264,6 +265,7 @@ def test_a_reproducer_replaces_the_variables_that_the_guard_replaced(source, var
 
 
 @pytest.mark.slow
+@pytest.mark.essential
 def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):
     with Resources() as resources:
         server = OwnPostgresServer(resources)

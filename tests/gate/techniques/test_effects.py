@@ -120,6 +120,7 @@ def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_a_compensation_that_would_really_run_is_refused(tmp_path):
     path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [fencepost.compensated(_send, by=_undo)]")
     with pytest.raises(ConfigError, match="_undo compensates an effect, but would really run"):

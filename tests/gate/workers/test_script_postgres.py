@@ -18,6 +18,7 @@ def url():
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_only_an_empty_database_is_used(url, tmp_path, monkeypatch):
     real = {"PGHOST": "db.invalid", "PGSERVICE": "shop", "REDIS_URL": "rediss://:secret@cache.invalid/3"}
     monkeypatch.setattr(os, "environ", real)

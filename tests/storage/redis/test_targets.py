@@ -162,6 +162,7 @@ def test_the_users_server_is_refused_if_it_holds_data(tmp_path, server):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_a_check_file_that_connects_to_another_server_is_refused(tmp_path, server):
     source = NON_ATOMIC_LIST.replace("from_url(url", f"from_url('redis://{server.url.endpoint}'")
     with pytest.raises(ConfigError, match=f"refused a connection to Redis at {server.url.endpoint}"):

@@ -41,6 +41,7 @@ def files_of(directory):
     }
 
 
+@pytest.mark.essential
 def test_an_old_race_passes_and_a_removed_lock_does_not(kitchen, tmp_path):
     commit_all(kitchen.directory)
     kitchen.edit([HARMLESS_EDIT])
@@ -80,6 +81,7 @@ def test_an_application_within_a_module_of_tests_is_not_taken_to_the_base(kitche
     assert (outcome.exit_status, ages(outcome)) == (1, {("order", False)})
 
 
+@pytest.mark.essential
 def test_the_base_leaves_the_log_file_alone(kitchen, tmp_path):
     logs = "def test_serve(client):\n    __import__('logging').warning('in %s', __file__)\n"
     kitchen.edit([("test_kitchen.py", "def test_serve(client):\n", logs)])

@@ -99,6 +99,7 @@ def test_replays_that_do_less_than_their_tests(project):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_a_replay_that_varies_shows_the_two_statements_without_values(project):
     outcome = project("django_hazards").run("test_moods.py")
     (obstacle,) = outcome.obstacles("POST /waver")

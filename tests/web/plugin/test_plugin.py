@@ -44,6 +44,7 @@ def test_the_tests_outlive_the_service(counter):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_ctrl_c_gives_an_incomplete_report_and_accepts_nothing(counter):
     outcome = counter.run("-k", "counting or ctrl_c", "--fencepost-accept")
     assert "error: the run stopped early, so this report is incomplete" in outcome.output

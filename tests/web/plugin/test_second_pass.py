@@ -85,6 +85,7 @@ def test_a_new_test_that_prepares_its_rows_like_an_old_one_runs_once(kitchen):
     assert "function kitchen.add_pot" in outcome.report["changed"]["unaffected"]
 
 
+@pytest.mark.essential
 def test_the_second_pass_finds_the_bug_and_leaves_no_trace(kitchen):
     pull_request(kitchen, EDIT_TO_SERVE)
     outcome = kitchen.run(CHANGED, "-s", "--junitxml=tests.xml", "--basetemp=temporary")
@@ -205,6 +206,7 @@ def pytest_collectreport(report):
 """
 
 
+@pytest.mark.essential
 def test_the_second_pass_adds_nothing_to_the_coverage_or_the_log(kitchen):
     (kitchen.directory / "coverage.py").write_text(COVERAGE)
     (kitchen.directory / "conftest.py").write_text(CONFTEST + MEASURES)

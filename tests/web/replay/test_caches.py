@@ -67,6 +67,7 @@ def replay(tmp_path, listener, reply):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_every_backend_is_shared_by_its_location(replay, tmp_path):
     aliases = ["default", "dummy", "files", "redis", "same redis"]
 
@@ -103,6 +104,7 @@ def test_a_method_of_one_backend_is_not_imitated(replay):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 @pytest.mark.parametrize("alias", ["redis", "django-redis"])
 def test_a_cache_in_redis_uses_that_of_the_examiner_if_there_is_one(replay, listener, alias):
     def use(caches):
@@ -126,6 +128,7 @@ def replay_with_cachelib(reply):
 
 
 @pytest.mark.integration
+@pytest.mark.essential
 def test_every_backend_of_cachelib_is_shared(replay_with_cachelib, tmp_path, listener):
     caches = [
         cachelib.SimpleCache(),
