@@ -55,6 +55,8 @@ def test_a_hidden_commit_leaves_the_search_incomplete(way, project):
     outcome = way(project)
     assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), False)
     assert "all schedules: act||act" not in outcome.output
+    if way is ways.gate_on_queue:  # on a server, its effort ends before two puts race, but each race has one put
+        assert "all schedules" not in outcome.output
 
 
 WARMS_CACHE = """
