@@ -25,13 +25,12 @@ import subprocess
 import sys
 import xml.etree.ElementTree as ET
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import pytest
 
-HERE = Path(__file__).parent
+from tests.golden.support import HERE, RECORD
+
 ROOT = HERE.parents[1]
-RECORD = os.environ.get("FENCEPOST_RECORD_GOLDEN") == "1"
 RESULTS = "fencepost-results"
 FOREIGN_VARIABLES = ("FENCEPOST_", "GITHUB_", "PYTEST_", "FORCE_COLOR", "PY_COLORS")
 PROGRESS = re.compile(r"^(\d+ of \d+ checks, |loading the check files|this is a long run: |so far: ).*\n", re.MULTILINE)

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.golden.test_golden import HERE, RECORD
+from tests.golden.support import HERE, RECORD
 
 
 @pytest.mark.integration
