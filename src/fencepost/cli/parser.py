@@ -93,6 +93,7 @@ class Parser(argparse.ArgumentParser):
         return partial(self._record, self._sections[title])
 
     def _record(self, add: AddArgument, *names: str, **keywords: Any) -> argparse.Action:
+        """Add an argument with ``add``, and record it under its first name."""
         self.arguments[names[0]] = add(*names, **keywords)
         return self.arguments[names[0]]
 

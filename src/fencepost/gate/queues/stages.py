@@ -88,7 +88,8 @@ def key_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
     if is_sketched(jobs):
         return (*outline_of(terms, jobs), None)
     stages = tuple(stage_of(terms, job) for job in jobs)
-    # That includes a job that is done: after its last attempt, a stale nack would only make it dead, and not revive it.
+    # A single job keeps its details even when it is done. For example, a stale nack may revive a job that was finished
+    # on its second attempt, but not one that was finished on its last, so neither state can stand for the other.
     if len(jobs) == 1 and stages[0].phase is not Phase.DEAD:
         return (*stages, detail_of(terms, jobs[0]))
     return (*stages, any(stage.has_stale_ticket for stage in stages) and any(job.may_have_old_id for job in jobs))
