@@ -11,6 +11,13 @@ def test_a_label_has_no_ids_or_times(uuid, count, timestamp, day):
     assert statement_label(f"ZADD rq:wip {timestamp} {uuid} {count} '{day}' rq:job:{uuid}") == "ZADD rq:wip"
 
 
+@given(st.text().filter(lambda text: "*/" not in text), st.integers(0, 4))
+def test_a_comment_does_not_change_a_label(text, position):
+    words = ["DELETE", "FROM", "jobs", "WHERE"]
+    words.insert(position, f"/* {text} */")
+    assert statement_label(" ".join(words)) == "DELETE FROM jobs WHERE"
+
+
 def test_the_commit_of_a_read_only_transaction_has_a_label_of_its_own():
     labels = TransactionLabels()
     writer = object()

@@ -55,6 +55,17 @@ def test_all_drivers_have_the_same_labels(driver, url, reports):
     assert default_labels(reports) == ["INSERT INTO item VALUES", "COMMIT", select, f"COMMIT of {select}"]
 
 
+def test_a_comment_is_no_part_of_a_statement(url, reports, monkeypatch):
+    steps = []
+    monkeypatch.setattr(worker_proxy.THIS_WORKER_PROCESS, "on_step", lambda _kind, text, _caller: steps.append(text))
+    statements = ["BEGIN", "SELECT id FROM item", "COMMIT", "LISTEN jobs"]
+    with psycopg.connect(url, autocommit=True) as connection:
+        for statement in statements:
+            connection.execute(f"/* sent by a worker */ -- of the shop\n{statement}")
+    assert default_labels(reports) == ["BEGIN", "SELECT id FROM item", "COMMIT of SELECT id FROM item", "LISTEN jobs"]
+    assert steps == statements
+
+
 def test_batches_cursors_and_an_explicit_begin(url, reports):
     with psycopg.connect(url, autocommit=True) as connection:
         connection.cursor().executemany(INSERT, [[1], [2], [3]])

@@ -5,7 +5,9 @@ import textwrap
 
 LABEL_WORDS = 4
 LABEL_WIDTH = 60
-LABEL_NOISE = re.compile(r"--.*|%(\(\w+\))?s|[\"'`]")
+SQL_COMMENT = r"--.*|(?s:/\*.*?\*/)"
+LEADING_COMMENTS = re.compile(rf"\A(\s*({SQL_COMMENT}))+\s*")
+LABEL_NOISE = re.compile(rf"{SQL_COMMENT}|%(\(\w+\))?s|[\"'`]")
 """SQL comments, psycopg's placeholders, and quotes."""
 LABEL_SEPARATOR = re.compile(r"[\s(),;]+")
 STABLE_WORD = re.compile(r"[A-Za-z_]+([.:][A-Za-z_]+)*(_v\d)?")
@@ -17,6 +19,11 @@ def statement_label(statement: str) -> str:
     words = LABEL_SEPARATOR.split(LABEL_NOISE.sub("", statement))
     stable_words = [word for word in words if STABLE_WORD.fullmatch(word)]
     return textwrap.shorten(" ".join(stable_words[:LABEL_WORDS]), LABEL_WIDTH, placeholder="")
+
+
+def without_leading_comments(sql: str) -> str:
+    """Return an SQL statement from its first keyword on. Tracers, and some applications, put a comment before each."""
+    return LEADING_COMMENTS.sub("", sql)
 
 
 def is_subscription(statement: str) -> bool:

@@ -23,7 +23,12 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import like_builtin
 from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, report_failpoint
 from fencepost.deployment.protocol import Board, FailpointResponse, WorkerFailpointKind
-from fencepost.deployment.statement_labels import TransactionLabels, is_subscription, statement_label
+from fencepost.deployment.statement_labels import (
+    TransactionLabels,
+    is_subscription,
+    statement_label,
+    without_leading_comments,
+)
 from fencepost.drivers.redis import Packet, discard_result, intercept_packets
 from fencepost.drivers.resp import RedisCommand, data_commands
 from fencepost.drivers.sqlite import patch_sqlite
@@ -46,7 +51,7 @@ def failpoint_after(
     sent_at = time.monotonic()
     yield
     if label and statement:
-        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, statement, None)
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, without_leading_comments(statement), None)
     if label and board.reports_statements:
         response = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
         if response is FailpointResponse.LOSE_RESULT and lose_result:
@@ -101,8 +106,9 @@ def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sql
                 return super().__next__()
 
         def _executing(self, sql: str) -> AbstractContextManager[None]:
-            has_rows = "RETURNING" in sql.upper() or sql.lstrip().upper().startswith("SELECT")
-            self._fetch_label = FETCH_LABEL_PREFIX + statement_label(sql) if has_rows else None
+            label = statement_label(sql)
+            has_rows = "RETURNING" in sql.upper() or label.upper().startswith("SELECT")
+            self._fetch_label = FETCH_LABEL_PREFIX + label if has_rows else None
             return failpoint_after(board, sql, labels.label(sql, self.connection))
 
         def _fetching(self) -> AbstractContextManager[None]:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, StatementCaller, report_failpoint
 from fencepost.deployment.protocol import Board, FailpointResponse, WorkerFailpointKind
-from fencepost.deployment.statement_labels import TransactionLabels, is_subscription
+from fencepost.deployment.statement_labels import TransactionLabels, is_subscription, without_leading_comments
 from fencepost.postgres_proxy.exchange import Exchange
 from fencepost.postgres_proxy.numbering import is_statement
 from fencepost.postgres_proxy.proxy import OPEN_PROXIES
@@ -56,7 +56,7 @@ class WorkerObserver(ProxyObserver):
             statement = SentStatement(exchange, label, batch.sent_at if batch else time.monotonic())
             if exchange.result.error or not label:
                 return
-            if is_subscription(exchange.sql):
+            if is_subscription(label):
                 self._listeners.add(exchange.session)
             if exchange.has_successor:
                 self._batches[exchange.session] = statement
@@ -72,7 +72,7 @@ class WorkerObserver(ProxyObserver):
         exchange, label, sent_at = statement
         caller = self._find_caller(exchange)
         if caller is None or not caller.is_implicit:
-            THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, exchange.text, caller)
+            THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, without_leading_comments(exchange.text), caller)
         if self._board.reports_statements:
             response = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at, caller=caller)
             if response is FailpointResponse.LOSE_RESULT:

@@ -7,6 +7,7 @@ from fencepost.gate.runner import Check
 from tests.gate.workers.check_files import (
     LEASING_WORKER,
     MARKING_WORKER,
+    PEEKING_WORKER,
     SQLITE_QUEUE,
     marking_worker,
     run_fencepost,
@@ -45,6 +46,25 @@ def test_the_first_checks_are_for_a_missing_fence_and_for_a_job_that_has_just_be
     job_taken = "the answer to UPDATE jobs SET status #1"
     assert checks[:3] == [("held_up", "a failed job"), ("stopped", job_taken), ("killed", job_taken)]
     assert ("killed", "INSERT INTO jobs status #1") in checks[3:]
+
+
+def test_a_write_is_checked_however_many_earlier_statements_share_its_label(tmp_path):
+    worker = marking_worker("""for _ in range(20): con.execute("UPDATE jobs SET status = status")""")
+    with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
+        parts = {check.part for check in runner.checks if check.technique == "killed"}
+    assert "UPDATE jobs SET status #22" in parts  # the first job is marked as done
+
+
+@pytest.mark.parametrize("comment", ["/* sent by the\nmail worker */ ", "-- sent by the mail worker\n"])
+def test_a_comment_before_each_statement_changes_no_check(tmp_path, comment):
+    def checks(directory, source):
+        directory.mkdir()
+        with runner_for(directory, source) as runner:
+            return {check.name for check in runner.checks}
+
+    plain = SQLITE_QUEUE + PEEKING_WORKER
+    commented = plain.replace(".execute(", f".execute({comment!r} + ")
+    assert checks(tmp_path / "commented", commented) == checks(tmp_path / "plain", plain)
 
 
 @pytest.mark.slow

@@ -25,7 +25,8 @@ from fencepost.storage.rows import Rows
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
 LONG_JOBS_BUDGET_S = 15  # and in real time
 ACKNOWLEDGMENT_BUDGET_S = 3  # the real time in which to look for an acknowledgment that may never come
-# A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
+# A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded,
+# and after those only the first of each line. For example, the COMMIT of a claim may follow those of many migrations.
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
 MAX_FETCHES = 5
@@ -270,7 +271,7 @@ class _Recorder:
             self._completion_times.append(self._run.clock.poll())
             self.rows_at_last_effect = self._run.target.rows()
         limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
-        if reached.occurrence > limit:
+        if reached.occurrence > limit and self.code[Code.of(reached.report)] > 1:
             return
         self.files |= self._run.target.files()
         rows = self._run.target.rows()
