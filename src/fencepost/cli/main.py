@@ -13,9 +13,9 @@ import signal
 import sys
 from typing import NoReturn
 
+from fencepost.base.collector import without_collections
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import require_supported_platform
-from fencepost.base.imports import without_collections
 from fencepost.base.notices import Notice
 from fencepost.base.text import indented, one_line, printable_lines
 from fencepost.cli.config import ProjectConfig

@@ -7,7 +7,7 @@ import textwrap
 import tokenize
 from collections.abc import Sequence
 
-from fencepost.base.imports import without_collections
+from fencepost.base.collector import without_collections
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
 

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from types import FrameType
 
 from fencepost.base.call_sites import CallSite, CallStack, call_stack
+from fencepost.base.collector import without_collections
 
 ROUNDS_IF_COMPARED = 20
 """For a loop without rows that ends by a comparison of the time, as with ``if time.time() > deadline: break``."""
@@ -99,7 +100,10 @@ def _nodes_around(site: CallSite) -> Sequence[ast.AST]:
 @functools.cache
 def _functions_and_loops(path: str) -> Sequence[ast.AST]:
     try:
-        tree = ast.parse("".join(linecache.getlines(path)))
+        # A finalizer could read the clock, and so parse another file in the middle of this one. Some releases of Python
+        # then raise SystemError: https://github.com/python/cpython/issues/106905
+        with without_collections():
+            tree = ast.parse("".join(linecache.getlines(path)))
     except SyntaxError:  # it is Cython, or has been edited since its import
         return []
     return [node for node in ast.walk(tree) if isinstance(node, _FUNCTIONS + _LOOPS)]

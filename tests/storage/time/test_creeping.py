@@ -1,12 +1,17 @@
 """Time creeps for a loop that waits for the clock, and stands still for any other code that reads it."""
 
+import ast
 import asyncio
+import gc
 import itertools
+import runpy
+import sys
 import threading
 import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from hypothesis.internal.conjecture import junkdrawer
 
 from fencepost.storage.interception.failpoints import on_blocked
 from fencepost.storage.time.clock import START
@@ -201,3 +206,30 @@ def test_the_loops_of_other_threads_do_not_move_the_clock(clock):
 def test_a_loop_that_no_time_can_end_is_reported(clock):
     with clock.skipping_sleeps(0, on_endless_wait=lambda: 1 / 0), pytest.raises(ZeroDivisionError):
         busy(float("inf"), Rounds().add)
+
+
+def test_hypothesis_timing_the_garbage_collector_does_not_move_the_clock(clock, monkeypatch):
+    monkeypatch.setattr(junkdrawer, "_perf_counter", time.perf_counter)  # as if it were imported by a check
+    junkdrawer.gc_cumulative_time()  # this installs its callback
+    rounds = 0
+    with clock.skipping_sleeps(0):
+        while gc.collect(0) >= 0 and rounds < 100:
+            rounds += 1
+    assert time.time() == START
+
+
+def test_a_collection_may_read_the_clock_while_the_source_of_a_loop_is_parsed(clock, monkeypatch, tmp_path):
+    monkeypatch.setattr("fencepost.program.clock_loops.SAMPLE_INTERVAL", 1)
+    program = tmp_path / "stamp.py"
+    program.write_text("import time\n" + "stamp = time.time()\n" * 500)
+
+    def read_the_clock(_phase, _details):
+        if sys._getframe(1).f_code is ast.parse.__code__:
+            time.time()
+
+    gc.callbacks.append(read_the_clock)
+    try:
+        with clock.skipping_sleeps(0):
+            assert runpy.run_path(program)["stamp"] == START
+    finally:
+        gc.callbacks.remove(read_the_clock)

@@ -3,7 +3,7 @@
 import gc
 import sys
 
-from fencepost.base.imports import without_collections
+from fencepost.base.collector import without_collections
 
 if __name__ == "__main__":
     with without_collections():

@@ -1,4 +1,4 @@
-"""Makes large imports faster."""
+"""Pauses the garbage collector."""
 
 import contextlib
 import gc
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 @contextlib.contextmanager
 def without_collections() -> Iterator[None]:
-    """An import creates many objects and hardly any garbage, so collecting in the meantime only wastes time."""
+    """Collect no garbage within the context. That speeds up an import, which creates many objects and frees few."""
     was_enabled = gc.isenabled()
     gc.disable()
     try:
