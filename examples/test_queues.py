@@ -18,7 +18,7 @@ ROWS = ROW.findall(PAGE.read_text())
 SHIPPED = ["shipped_postgres.py", "shipped_sqlite.py"]
 NEED_PYTHON_3_12 = ["litequeue", "oban"]
 
-pytestmark = pytest.mark.timeout(1800)  # this only ends a hang
+pytestmark = pytest.mark.timeout(3600)  # this only ends a hang; on a busy machine, procrastinate needs half of it
 
 
 def broken_guarantees(file):
