@@ -18,7 +18,8 @@ ROWS = ROW.findall(PAGE.read_text())
 SHIPPED = ["shipped_postgres.py", "shipped_sqlite.py"]
 NEED_PYTHON_3_12 = ["litequeue", "oban"]
 
-pytestmark = pytest.mark.timeout(3600)  # this only ends a hang; on a busy machine, procrastinate needs half of it
+# This only ends a hang. On a busy machine, procrastinate takes more than 30 minutes.
+pytestmark = pytest.mark.timeout(3600)
 
 
 def broken_guarantees(file):

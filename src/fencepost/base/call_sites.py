@@ -21,7 +21,7 @@ PLUMBING = frozenset(
     {
         *("aiofiles", "aiosqlite", "anyio", "apsw", "asgiref", "asyncpg", "django", "greenlet", "peewee", "pg8000"),
         *("psycopg", "psycopg2", "psycopg_pool", "redis", "sqlalchemy", "sqlmodel", "time_machine", "valkey"),
-        "hypothesis",  # it reads the clock at each garbage collection, and so in the middle of any call
+        "hypothesis",  # its callback for the garbage collector reads the clock in the middle of any call
     }
 )
 """Drivers, ORMs and the like. They execute statements on behalf of their callers, whose lines say more."""

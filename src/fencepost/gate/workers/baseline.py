@@ -271,7 +271,8 @@ class _Recorder:
             self._completion_times.append(self._run.clock.poll())
             self.rows_at_last_effect = self._run.target.rows()
         limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
-        if reached.occurrence > limit and self.code[Code.of(reached.report)] > 1:
+        is_first_of_its_line = self.code[Code.of(reached.report)] == 1
+        if reached.occurrence > limit and not is_first_of_its_line:
             return
         self.files |= self._run.target.files()
         rows = self._run.target.rows()
