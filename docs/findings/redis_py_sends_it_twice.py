@@ -35,7 +35,7 @@ def keep_busy(url):
 
 if __name__ == "__main__":
     url = urlsplit(sys.argv[1])
-    con = redis.Redis(url.hostname, url.port, int(url.path[1:] or 0), socket_timeout=1)
+    con = redis.Redis(url.hostname, url.port, int(url.path[1:] or 0), url.password, socket_timeout=1)
     con.ping()
     blocker = multiprocessing.Process(target=keep_busy, args=(sys.argv[1],))
     blocker.start()

@@ -7,7 +7,7 @@ import redis
 
 def open(url: str) -> redis.Redis:
     parts = urlsplit(url)
-    return redis.Redis(parts.hostname, parts.port, int(parts.path[1:] or 0), decode_responses=True)
+    return redis.Redis(parts.hostname, parts.port, int(parts.path[1:] or 0), parts.password, decode_responses=True)
 
 
 def put(con: redis.Redis, job: str) -> None:

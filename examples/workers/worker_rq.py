@@ -3,16 +3,20 @@
 import os
 
 from redis import Redis
-from rq import Queue
+from rq import Queue, Worker
 
 from fencepost import did
 
-WORKER = f"rq worker --url {os.environ.get('REDIS_URL')}"
 PROMISE = dict.fromkeys(["killed", "unanswered", "limited"], "at most once")
 
 
 def send_email(job: str) -> None:
     did(job)  # replace this with your job
+
+
+def worker() -> None:
+    # With `rq worker --url`, other users could read the server's password in the list of processes.
+    Worker(["default"], connection=Redis.from_url(os.environ["REDIS_URL"])).work()
 
 
 def put(job: str) -> None:

@@ -195,7 +195,7 @@ def assert_reproduces(tmp_path_factory):
 
     with Resources() as resources:
         postgres = OwnPostgresServer(resources)
-        redis = OwnRedisServer(tmp_path_factory.mktemp("redis"), resources)
+        redis = OwnRedisServer(tmp_path_factory.mktemp("redis"), resources, password="")
         yield check
 
 

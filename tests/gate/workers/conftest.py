@@ -13,4 +13,4 @@ from fencepost.storage.resources import Resources
 def other_redis(tmp_path: Path) -> Iterator[OwnRedisServer]:
     """A server that stands for one of the user's."""
     with Resources() as resources:
-        yield OwnRedisServer(tmp_path / "server", resources)
+        yield OwnRedisServer(tmp_path / "server", resources, password="")

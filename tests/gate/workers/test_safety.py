@@ -31,6 +31,15 @@ def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):
 
 
 @pytest.mark.slow
+def test_a_worker_without_the_password_of_its_redis_is_told_the_remedy(tmp_path):
+    port = "__import__('urllib.parse').parse.urlsplit(os.environ['REDIS_URL']).port"
+    worker = POPPING_WORKER.replace("connect()", f"redis.Redis('127.0.0.1', {port})")
+    outcome = run_fencepost(tmp_path, REDIS_QUEUE + worker, "gate", "mine.py")
+    assert outcome.status == 2
+    assert "did not send the password" in outcome.output
+
+
+@pytest.mark.slow
 def test_a_redis_that_the_user_provides_is_left_empty(other_redis, tmp_path):
     worker = POPPING_WORKER.replace("did(job[1])", "did(job[1]); queue.incr('done')")
     url = f"redis://127.0.0.1:{other_redis.url.port}"

@@ -1,6 +1,7 @@
 """The answer for a cancelled task goes to the next one."""
 
 import asyncio
+from urllib.parse import urlsplit
 
 STORAGE = "redis"
 SHARED = False
@@ -16,7 +17,11 @@ class Client:
 
 async def open(url):
     client = Client()
-    client.reader, client.writer = await asyncio.open_connection("127.0.0.1", int(url.split(":")[2].split("/")[0]))
+    url = urlsplit(url)
+    client.reader, client.writer = await asyncio.open_connection(url.hostname, url.port)
+    if url.password:
+        client.writer.write(b"AUTH %s\r\n" % url.password.encode())
+        await client.reader.readline()
     return client
 
 

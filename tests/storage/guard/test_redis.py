@@ -22,7 +22,7 @@ def test_another_database_is_refused_without_suggesting_allow_host(is_host_allow
     directory = tmp_path / "server"
     directory.mkdir()
     with Resources() as resources:
-        url = OwnRedisServer(directory, resources).url
+        url = OwnRedisServer(directory, resources, password="").url
         options = ["--database", url.text]
         if is_host_allowed:
             options += ["--allow-host", str(url.endpoint)]

@@ -18,5 +18,5 @@ def resources() -> Iterator[Resources]:
 
 @pytest.fixture
 def server(tmp_path: Path, resources: Resources) -> OwnRedisServer:
-    """A new, empty server."""
-    return OwnRedisServer(tmp_path / "server", resources)
+    """A new, empty server. It has no password, like one that a user starts for a reproducer."""
+    return OwnRedisServer(tmp_path / "server", resources, password="")

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import redis
 
+from fencepost.drivers.resp import encode_commands
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.redis.storage import Redis
@@ -22,6 +23,9 @@ def start_storage(instruments: Instruments, resources: Resources, directory: Pat
 
 
 def connect(storage: Redis, directory: Path) -> socket.socket:
-    """Return a plain connection to the server. Only a test that fails reaches its timeout."""
+    """Return a plain connection that has logged in. Only a test that fails reaches its timeout."""
     url = ServerURL.parse(storage.address(directory))
-    return socket.create_connection((url.host, url.port), timeout=30)
+    connection = socket.create_connection((url.host, url.port), timeout=30)
+    connection.sendall(encode_commands(["AUTH", url.password]))
+    assert connection.recv(99) == b"+OK\r\n"
+    return connection

@@ -36,7 +36,7 @@ def limit(q): return int(q.get("limit"))
 def server(tmp_path, resources, monkeypatch):
     """A server that stands in for the user's, and listens on further loopback addresses. That of IPv6 is optional."""
     monkeypatch.setitem(own_server.SETTINGS, "bind", ["127.0.0.1", "127.0.0.2", "-::1"])
-    return OwnRedisServer(tmp_path / "server", resources)
+    return OwnRedisServer(tmp_path / "server", resources, password="")
 
 
 def times_executed(server, command):

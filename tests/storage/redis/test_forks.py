@@ -9,22 +9,35 @@ from tests.gate.techniques.support import assert_passed, check_source, replace_o
 
 AT_THE_SAME_TIME = Check("forks", "at the same time", seed=1, effort=0.2)
 
-CONNECTS_WHEN_FIRST_USED = """
-import contextlib, multiprocessing, socket
+CONNECT = """
+import socket
+from urllib.parse import urlsplit
+def _connect(url):
+    server = socket.create_connection(("127.0.0.1", urlsplit(url).port))
+    if password := urlsplit(url).password:
+        server.sendall(b"AUTH %s\\r\\n" % password.encode())
+        server.recv(99)
+    return server
+"""
+CONNECTS_WHEN_FIRST_USED = (
+    CONNECT
+    + """
+import contextlib, multiprocessing
 STORAGE = "redis"
 FORKS = True
 class Client:
-    def __init__(self, port):
-        self.port, self.socket, self.lock = port, None, contextlib.nullcontext()
+    def __init__(self, url):
+        self.url, self.socket, self.lock = url, None, contextlib.nullcontext()
     def add(self, amount):
         with self.lock:
-            self.socket = self.socket or socket.create_connection(("127.0.0.1", self.port))
+            self.socket = self.socket or _connect(self.url)
             self.socket.sendall(b"*3\\r\\n$6\\r\\nINCRBY\\r\\n$1\\r\\nn\\r\\n$1\\r\\n%d\\r\\n" % amount)
             return int(self.socket.recv(99)[1:])
-def open(url): return Client(int(url.split(":")[2].split("/")[0]))
+def open(url): return Client(url)
 def add(client): return client.add(1)
 def count(client): return client.add(0)
 """
+)
 TAKES_TURNS = CONNECTS_WHEN_FIRST_USED.replace("contextlib.nullcontext()", "multiprocessing.Lock()")
 RECONNECTS = CONNECTS_WHEN_FIRST_USED + "def forked(client): client.socket = None\n"
 USES_POOL = """
@@ -34,16 +47,18 @@ def open(url): return redis.Redis.from_url(url)
 def add(client): return client.incr("n")
 def count(client): return client.incr("n", 0)
 """
-LOCKS_WITH_A_LIST = """
-import os, socket
+LOCKS_WITH_A_LIST = (
+    CONNECT
+    + """
+import os
 STORAGE = "redis"
 FORKS = THREADS = True
 class Counter:
     def __init__(self, url):
-        self.port, self.owner = int(url.split(":")[2].split("/")[0]), None
+        self.url, self.owner = url, None
         self.ask("EVAL", "if redis.call('SETNX', 'n', 0) == 1 then redis.call('RPUSH', 'turn', 1) end", "0")
     def ask(self, *words):
-        with socket.create_connection(("127.0.0.1", self.port)) as server:
+        with _connect(self.url) as server:
             server.sendall((f"*{len(words)}\\r\\n" + "".join(f"${len(w)}\\r\\n{w}\\r\\n" for w in words)).encode())
             return server.recv(99).split()[-1]
     def add(self):
@@ -62,6 +77,7 @@ def open(url): return Counter(url)
 def add(counter): return counter.add()
 def count(counter): return int(counter.ask("GET", "n"))
 """
+)
 
 
 @pytest.mark.slow

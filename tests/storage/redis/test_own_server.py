@@ -1,13 +1,19 @@
 """The Redis server that Fencepost starts, its clock, and Fencepost's own connection to it."""
 
+import stat
+from dataclasses import replace
 from pathlib import Path
 
+import psutil
 import pytest
+import redis
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.text import redact
+from fencepost.program.network import without_memory
 from fencepost.storage import server_process
 from fencepost.storage.interception.instruments import Instruments
-from fencepost.storage.redis.connection import RedisError
+from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.faketime import Faketime, provide_libfaketime
@@ -16,6 +22,36 @@ from tests.storage.redis.support import start_storage
 
 def test_the_server_listens_only_on_loopback(server):
     assert server.admin.execute("CONFIG", "GET", "bind") == [b"bind", b"127.0.0.1"]
+
+
+@pytest.mark.essential
+def test_the_server_needs_a_password_that_other_users_cannot_read(tmp_path, resources):
+    server = OwnRedisServer(tmp_path, resources)
+    server.restart()
+    with pytest.raises(RedisError, match="NOAUTH"):
+        AdminConnection(replace(server.url, password=""))
+    password = server.url.password
+    assert password not in str(psutil.Process(server.process.pid).cmdline())
+    files = [path for path in tmp_path.rglob("*") if path.is_file() and password.encode() in path.read_bytes()]
+    assert [stat.S_IMODE(path.stat().st_mode) for path in files] == [0o600]
+    assert redact(f"AUTH {password}") == "AUTH ***"
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_a_client_without_the_password_is_told_the_remedy(protocol, tmp_path, resources):
+    _, client = start_storage(Instruments(), resources, tmp_path / "storage")
+    port = client.connection_pool.connection_kwargs["port"]
+    with (
+        redis.Redis("127.0.0.1", port, protocol=protocol) as other,
+        pytest.raises(ConfigError, match=r"did not send the password.*Redis.from_url\(url\)"),
+    ):
+        other.get("a")
+
+
+def test_a_reproducer_can_fill_the_memory_of_a_server_with_a_password(tmp_path, resources):
+    url = OwnRedisServer(tmp_path, resources).url.text
+    with redis.Redis.from_url(url) as client, pytest.raises(redis.OutOfMemoryError):
+        without_memory(lambda: client.set("a", 1), 1, url)
 
 
 def test_acknowledged_writes_survive_a_kill(server):

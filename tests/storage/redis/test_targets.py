@@ -21,8 +21,13 @@ EMPTY_KEYSPACE = b"# Keyspace\r\n"
 
 BYPASSES_SOCKETS = """
 import os, socket
+from urllib.parse import urlsplit
 STORAGE = "redis"
-def open(url): return socket.create_connection(("127.0.0.1", int(url.split(":")[2].split("/")[0])))
+def open(url):
+    sock = socket.create_connection(("127.0.0.1", urlsplit(url).port))
+    os.write(sock.fileno(), b"AUTH %s\\r\\n" % urlsplit(url).password.encode())
+    os.read(sock.fileno(), 99)
+    return sock
 def add(sock):
     os.write(sock.fileno(), b"INCR adds\\r\\n")
     return os.read(sock.fileno(), 99)
@@ -42,6 +47,7 @@ def left(q): return q.llen("jobs")
 """
 DROPS_BUFFERED_RESULTS = """
 import asyncio
+from urllib.parse import urlsplit
 STORAGE = "redis"
 SHARED = False
 class Client:
@@ -52,7 +58,11 @@ class Client:
         return int((await self.reader.readline())[1:])
 async def open(url):
     client = Client()
-    client.reader, client.writer = await asyncio.open_connection("127.0.0.1", int(url.split(":")[2].split("/")[0]))
+    url = urlsplit(url)
+    client.reader, client.writer = await asyncio.open_connection(url.hostname, url.port)
+    if url.password:
+        client.writer.write(b"AUTH %s\\r\\n" % url.password.encode())
+        await client.reader.readline()
     return client
 async def close(client): client.writer.close()
 async def add(client): return await client.ask(b"INCR", b"adds")

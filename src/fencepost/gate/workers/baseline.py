@@ -130,6 +130,14 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
     whether it is needed, so after a failure the caller should try again with it, in a new directory. If the second
     attempt fails as well, the first error is the one to report.
     """
+    try:
+        return _observe_baseline(target, directory, import_sets_up=import_sets_up)
+    except ConfigError:
+        target.require_logins()  # that would be the cause
+        raise
+
+
+def _observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool) -> WorkerBaseline:
     guarantee = target.config.guarantee_without_fault
     with start_run(target, directory, FEW_JOBS, guarantee, WorkerTraits(import_sets_up)) as run:
         deployment = run.deployment

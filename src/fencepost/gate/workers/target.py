@@ -8,12 +8,15 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from fencepost.base.errors import ConfigError
 from fencepost.gate.workers.bootstrap import BootstrapSettings
 from fencepost.gate.workers.config import prefer_this_python, read_config
 from fencepost.gate.workers.facts import without_ids
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.files.directory import restore_directory
 from fencepost.storage.guard.rules import guard
+from fencepost.storage.redis.own_server import MISSING_PASSWORD
+from fencepost.storage.redis.storage import Redis
 from fencepost.storage.resources import Resources
 from fencepost.storage.rows import Rows
 from fencepost.storage.sqlite.files import COMPANION, is_database
@@ -63,6 +66,11 @@ class WorkerTarget:
     def rows(self) -> Rows:
         """Return what is committed in the storage, without blocking the workers."""
         return sum((storage.committed_rows(self.home) for storage in self._storages), Rows())
+
+    def require_logins(self) -> None:
+        """Raise ``ConfigError`` if a process has used Redis without its password. Only the server can tell."""
+        if any(isinstance(storage, Redis) and storage.has_refused_client() for storage in self._storages):
+            raise ConfigError(f"{self.path.name}: {MISSING_PASSWORD}")
 
     def files(self) -> set[Path]:
         """Return the files in the working directory."""

@@ -27,7 +27,7 @@ from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
 from fencepost.storage.redis.faults import connection_faults
 from fencepost.storage.redis.interceptor import RedisInterceptor, WatchedServer
-from fencepost.storage.redis.own_server import OwnRedisServer
+from fencepost.storage.redis.own_server import OwnRedisServer, new_password
 from fencepost.storage.redis.responses import has_timed_out
 from fencepost.storage.redis.rows import read_rows
 from fencepost.storage.redis.snapshots import RedisSnapshot, part_of, read_snapshot, restore_commands
@@ -61,6 +61,8 @@ class Redis(ServerStorage[RedisSnapshot]):
         self._resources = resources
         self._external_server: ExternalRedisServer | None = None
         self._libfaketime: Path | None = None
+        # All servers share it, because a client that keeps the URL of the import is redirected to that of each check.
+        self._password = new_password()
         if url is None:
             self._libfaketime = provide_libfaketime(resources)
         else:
@@ -287,6 +289,10 @@ class Redis(ServerStorage[RedisSnapshot]):
         if not self.is_ours:
             self._interceptor.server = WatchedServer(url.endpoint, Confinement(url).confine)
 
+    def has_refused_client(self) -> bool:
+        """Return whether Fencepost's own server has refused a client that did not send its password."""
+        return isinstance(self._server, OwnRedisServer) and self._server.has_refused_client()
+
     def crash(self) -> None:
         """Kill Fencepost's own server, and restart it."""
         if not isinstance(self._server, OwnRedisServer):
@@ -332,10 +338,10 @@ class Redis(ServerStorage[RedisSnapshot]):
 
     def _start_server(self, directory: Path) -> OwnRedisServer:
         if self._libfaketime is None:
-            return OwnRedisServer(directory, self._resources)
+            return OwnRedisServer(directory, self._resources, password=self._password)
         directory.mkdir(exist_ok=True)
         faketime = Faketime(self._libfaketime, directory, self._instruments.clock)
-        return OwnRedisServer(directory, self._resources, faketime)
+        return OwnRedisServer(directory, self._resources, faketime, password=self._password)
 
     def _disconnect_client(self, client: Endpoint) -> bool:
         """Let the server close the connection from this address. Return whether it has closed any."""

@@ -10,13 +10,12 @@ do to the database. They also follow the same rules:
 import atexit
 import functools
 import re
-import secrets
 import socket
 import threading
 from collections.abc import Iterable
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from fencepost.base.errors import ConfigError
 from fencepost.drivers.resp import RedisCommand, data_commands, encode_commands, split_commands
@@ -58,12 +57,11 @@ class ReplayRedis:
         with scratch_directory() as directory:
             server = OwnRedisServer(directory, resources)
             server.admin.execute("CONFIG", "SET", "appendonly", "no", "import-mode", "yes")  # it needs no files now
-        self.url = replace(server.url, password=secrets.token_hex())
+        self.url = server.url
         self._admin = server.admin
         password = f">{self.url.password}"
         self._admin.pipeline(
             _IGNORE_EXPIRY,
-            ("ACL", "SETUSER", "default", "resetpass", password),
             ("ACL", "SETUSER", _USER, "on", password, "~*", "&*", "+@all", *(f"-{name}" for name in _REFUSED)),
         )
 
