@@ -93,6 +93,20 @@ def test_secrets_are_in_no_output(way, project, monkeypatch):
 
 
 @pytest.mark.essential
+def test_a_secret_variable_is_in_no_output(way, project, monkeypatch):
+    """Only the name of the variable gives this secret away, and the import sets that, as from a ``.env`` file."""
+    monkeypatch.setenv("FIRST", "open sesame")
+    body = """
+        n = sql(f"SELECT n FROM counter WHERE '{KEY}' != ''").scalar()
+        sql(f"UPDATE counter SET n = {n + 1} WHERE '{KEY}' != ''")
+    """
+    project.write(body, "import os\nKEY = os.environ['SHOP_API_KEY'] = os.environ['FIRST']")
+    outcome = way(project)
+    assert outcome.kinds == {LOST_UPDATE[way]}
+    assert not [text for text in (outcome.output, *project.reports()) if "sesame" in text]
+
+
+@pytest.mark.essential
 @each_check_file_with_calls
 def test_the_gate_shows_no_secret_argument_of_an_effect(way, project, monkeypatch):
     monkeypatch.setenv("KEY", "open sesame")

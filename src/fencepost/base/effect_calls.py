@@ -17,7 +17,7 @@ UNRECORDED_NAME = re.compile(
 """The value of a parameter or a dict key with such a name is a secret, and is neither shown nor compared.
 
 Do not add a name here, since two effects that differ only in that argument would count as equal. To hide a value from
-the reports, add its name to ``findings.secrets.SECRET_NAME``.
+the reports, add its name to ``base.text.SECRET_NAME``.
 """
 
 

@@ -8,22 +8,13 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from itertools import pairwise
 
-from fencepost.base.effect_calls import UNRECORDED_NAME
-from fencepost.base.text import ELLIPSIS, MASK, redact
+from fencepost.base.text import ELLIPSIS, MASK, NO_SECRET, SECRET_NAME, redact
 from fencepost.findings.diagnostics import Diagnostic
 
 MIN_TOKEN_LENGTH = 16
 SHOWN_LENGTH = 4
 """This much of a token is left, so that the reader can tell it from another."""
 
-SECRET_NAME = re.compile(
-    rf"{UNRECORDED_NAME.pattern}|passphrase|(access|private|session|signing|encryption).?key"
-    r"|(^|[_.])(pin|otp|pwd|dsn)$",
-    re.IGNORECASE,
-)
-"""The name of a column, a key or a parameter whose value is not shown."""
-NO_SECRET = re.compile(r"\d{4}-\d\d-\d\d.*|true|false|none|-?\d+\.\d+", re.IGNORECASE)
-"""As in ``password_changed_at``."""
 _ASSIGNMENT = re.compile(r"""(?P<before>(?P<name>\w+)['"]?\s*[=:]\s*b?)'(?:[^']|'')+'""")
 _LONG_WORD = re.compile(rf"[\w+-]{{{MIN_TOKEN_LENGTH},}}", re.ASCII)
 _SEPARATOR = re.compile(r"[_+-]")

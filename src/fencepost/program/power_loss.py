@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import os
+import re
 import sqlite3
 import stat
 import zlib
@@ -10,6 +11,9 @@ from pathlib import Path
 
 SavedFile = tuple[str, int, bytes]
 """A relative path, its ``st_mode``, and the data of the file or the target of the link."""
+
+PLACEHOLDER = b"<the value of the secret variable %s>"
+"""Takes the place of a secret in the data of a file."""
 
 
 def restore_files(*files: SavedFile) -> None:
@@ -22,7 +26,7 @@ def restore_files(*files: SavedFile) -> None:
         elif stat.S_ISLNK(mode):
             path.symlink_to(os.fsdecode(content))
         else:
-            path.write_bytes(content)
+            path.write_bytes(re.sub(PLACEHOLDER % b"([^>]+)", lambda name: os.environb[name[1]], content))
             path.chmod(stat.S_IMODE(mode))
 
 

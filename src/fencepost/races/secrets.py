@@ -3,7 +3,8 @@
 import functools
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
-from fencepost.findings.secrets import NO_SECRET, SECRET_NAME, Secrets
+from fencepost.base.text import NO_SECRET, SECRET_NAME
+from fencepost.findings.secrets import Secrets
 from fencepost.races.observations import Observation
 from fencepost.races.values import leaves_of
 from fencepost.storage.database import Seed

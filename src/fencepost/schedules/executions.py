@@ -6,6 +6,7 @@ from enum import Enum, auto
 from itertools import pairwise
 
 from fencepost.base.call_sites import CallSite, CallStack
+from fencepost.base.text import redact
 from fencepost.schedules.footprints import Footprint, Space
 
 ACTOR_NAMES = "ABC"
@@ -161,6 +162,9 @@ class Execution:
 
 class Inconclusive(Exception):
     """The schedules could not be explored. This says nothing about the correctness of the code under test."""
+
+    def __str__(self) -> str:
+        return redact(super().__str__())  # it may quote an error of an actor
 
 
 class Diverged(Inconclusive):

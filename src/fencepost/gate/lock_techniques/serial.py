@@ -8,7 +8,7 @@ from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.lock_techniques.scripts import OBSERVER, model_of, starts, wait_of
 from fencepost.gate.lock_techniques.trials import trial_after
-from fencepost.gate.report.answers import RESULT_COLUMN_WIDTH, earlier_result_text, result_text
+from fencepost.gate.report.answers import RESULT_COLUMN_WIDTH, earlier_result_text, result_text, unmasked_result_text
 from fencepost.gate.reproducer.names import letter_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import ANSWERS, Answers, compare_or_keep
@@ -35,18 +35,20 @@ class HolderAnswers(Technique):
         with_pairs: list[str] = []
         with_earlier_slots: list[str] = []
         without_scalars: list[str] = []
+        unmasked: list[str] = []
         for operation, calls in model.calls.items():
-            for table in (context.output, with_pairs, with_earlier_slots, without_scalars):
+            for table in (context.output, with_pairs, with_earlier_slots, without_scalars, unmasked):
                 table.append(f"{operation}:")
             for start, call in product(starts(context.target), calls[:1]):
                 script = (*start.script, ClientCall(call, FIRST_CLIENT))
                 result = model.result_of(script)
                 context.output.append(_row(result_text(result), script))
                 with_pairs.append(_row(earlier_result_text(result), script))
-                with_earlier_slots.append(_row(result_text(in_earlier_form(result)), script))
-                without_scalars.append(_row(result_text(spelled_out(result)), script))
+                with_earlier_slots.append(_row(unmasked_result_text(in_earlier_form(result)), script))
+                without_scalars.append(_row(unmasked_result_text(spelled_out(result)), script))
+                unmasked.append(_row(unmasked_result_text(result), script))
                 context.stats[ANSWERS] += 1
-        compare_or_keep(context, lambda: [with_pairs, with_earlier_slots, without_scalars])
+        compare_or_keep(context, lambda: [with_pairs, with_earlier_slots, without_scalars, unmasked])
 
 
 def _row(result: str, script: Script) -> str:

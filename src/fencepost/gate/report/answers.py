@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
-from fencepost.base.text import ELLIPSIS
+from fencepost.base.text import ELLIPSIS, redact
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import WAIT, Raised
@@ -69,8 +69,9 @@ def earlier_answer_tables(exploration: Exploration) -> list[list[str]]:
     return [
         _table(_distinct(explored), earlier_result_text),
         _table(answers, earlier_result_text),
-        _table(answers, result_text),
-        _table(without_scalars, result_text),
+        _table(answers, unmasked_result_text),
+        _table(without_scalars, unmasked_result_text),
+        _table(distinct_answers(exploration), unmasked_result_text),
     ]
 
 
@@ -79,7 +80,15 @@ def _with_earlier_results(scenarios: Iterable[Scenario]) -> list[Scenario]:
 
 
 def result_text(result: object) -> str:
-    text = format_result(result)
+    return _cut_off(redact(format_result(result)))  # so the text does not depend on the length of a secret
+
+
+def unmasked_result_text(result: object) -> str:
+    """Return the form that shows secrets. It is only for the comparison with a saved table."""
+    return _cut_off(format_result(result))
+
+
+def _cut_off(text: str) -> str:
     return text if len(text) <= MAX_RESULT_WIDTH else text[:MAX_RESULT_WIDTH] + ELLIPSIS
 
 

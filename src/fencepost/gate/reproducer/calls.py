@@ -11,7 +11,7 @@ from fencepost.gate.reproducer.check_file import CheckFile
 from fencepost.gate.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.gate.reproducer.inliner import Expression, as_expression, as_statement
 from fencepost.gate.reproducer.lines import INDENT, define_function, indented, suppressing_errors
-from fencepost.gate.reproducer.literals import ValueWriter, is_literal
+from fencepost.gate.reproducer.literals import ValueWriter, has_secret, is_literal
 from fencepost.gate.reproducer.names import Names, letter_of
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.frameworks import uses_django
@@ -277,7 +277,7 @@ class CallWriter:
         """Return a value whose ``repr`` is source code for this argument."""
         if isinstance(value, Ticket):
             return Expression(self.names.ticket(value))
-        if is_literal(value):
+        if is_literal(value) and not has_secret(value):
             return value
         return Expression(self.values.expression(value))
 

@@ -3,6 +3,7 @@
 import ast
 import dataclasses
 import datetime as dt
+import os
 import pickle
 import sys
 from collections.abc import Callable, Iterable, Mapping
@@ -14,6 +15,7 @@ from types import ModuleType
 from typing import Any
 from uuid import UUID
 
+from fencepost.base.text import secret_variables, without_secrets
 from fencepost.gate.target.functions import Example
 
 
@@ -23,6 +25,11 @@ def is_literal(value: object) -> bool:
         return bool(ast.literal_eval(repr(value)) == value)
     except (ValueError, SyntaxError, TypeError):
         return False
+
+
+def has_secret(value: object) -> bool:
+    """Return whether the ``repr`` of the value would be masked."""
+    return without_secrets(repr(value)) != repr(value)
 
 
 class ValueWriter:
@@ -43,11 +50,21 @@ class ValueWriter:
             value = value.value
         if isinstance(value, Enum):
             return self._enum_member(value)
-        if is_literal(value):
+        if isinstance(value, str) and has_secret(value) and (variable := self._secret_variable(value)):
+            return variable
+        is_container = type(value) in (list, tuple, set, frozenset, dict)
+        if is_literal(value) and not (is_container and has_secret(value)):
             return repr(value)
-        if type(value) in (list, tuple, set, frozenset, dict):
+        if is_container:
             return self._container(value)
         return self._standard_library_value(value) or self._other_object(value)
+
+    def _secret_variable(self, value: object) -> str | None:
+        """Read a secret from the environment. As a literal, it would be masked, and the call would be another."""
+        for name, secret in secret_variables().items():
+            if value == secret:
+                return f"{self._reference(os.getenv)}({name!r})"
+        return None
 
     def _enum_member(self, member: Enum) -> str:
         enum_class = type(member)

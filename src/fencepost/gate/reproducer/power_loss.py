@@ -4,17 +4,18 @@ The program does not repeat the calls. It could not stop them at the same point,
 """
 
 import base64
+import os
 import stat
 import textwrap
 import zlib
 from collections.abc import Sequence
 
-from fencepost.base.text import one_line, shorten
+from fencepost.base.text import one_line, secret_variables, shorten, without_secrets
 from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH
 from fencepost.gate.reproducer.lines import indented
 from fencepost.gate.violations.timeline import CancelledCall, PowerRestored, format_result
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.power_loss import SavedFile, integrity_check, restore_files, unpacked
+from fencepost.program.power_loss import PLACEHOLDER, SavedFile, integrity_check, restore_files, unpacked
 
 POWER_LOSS_TOOLS = (restore_files, unpacked, integrity_check)
 MAX_LITERAL_BYTES = 200
@@ -43,6 +44,9 @@ def _describe(operation: Operation) -> str:
 
 def _argument(file: SavedFile) -> list[str]:
     name, mode, content = file
+    for variable, secret in secret_variables().items():
+        if without_secrets(secret) != secret and not stat.S_ISLNK(mode):  # an ordinary word is not hidden
+            content = content.replace(os.fsencode(secret), PLACEHOLDER % os.fsencode(variable))
     if len(content) <= MAX_LITERAL_BYTES or stat.S_ISLNK(mode):
         return [f"({name!r}, {mode:#o}, {content!r}),"]
     packed = base64.b64encode(zlib.compress(content)).decode()

@@ -1,4 +1,4 @@
-"""The forked process in which one job runs. It sends its supervisor one message: the job's outcome, or a ``Hang``."""
+"""The forked process in which one job runs. It sends its ``SecretValues``, and then the job's outcome or a ``Hang``."""
 
 import os
 import signal
@@ -7,6 +7,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import NoReturn, Protocol, TypeVar
 
+from fencepost.base.text import secret_variables
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import confine_to
@@ -25,6 +26,13 @@ class Hang:
     draft: Draft | None = None
     stats: Stats = field(default_factory=Stats)
     diagnostic: Diagnostic | None = None
+
+
+@dataclass(frozen=True)
+class SecretValues:
+    """Those of the child's secret variables. A call may have set one, which the runner must hide as well."""
+
+    values: list[str] = field(default_factory=lambda: list(secret_variables().values()), repr=False)
 
 
 @dataclass(frozen=True)
@@ -63,10 +71,14 @@ def run_job(job: ChildJob[object], scratch: Path, activity: ActivityMonitor, pip
     workspace = Workspace(scratch, activity)
 
     def report_hang(*_: object) -> NoReturn:
+        pipe.send(SecretValues())
         pipe.send(job.describe_hang(activity.current()))
         os._exit(0)  # skip all cleanup, which could hang as well
 
     signal.signal(HANG_SIGNAL, report_hang)
-    outcome = job.run(workspace)
-    workspace.exit_if_stray_fork()
+    try:
+        outcome = job.run(workspace)
+    finally:
+        workspace.exit_if_stray_fork()
+        pipe.send(SecretValues())
     pipe.send(outcome)

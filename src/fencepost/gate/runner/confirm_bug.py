@@ -17,6 +17,7 @@ from typing import Any
 
 from fencepost.base.host.termination import exit_on_termination, kill_with_descendants
 from fencepost.base.patching.attributes import patch_permanently
+from fencepost.base.text import without_secrets
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
 from fencepost.gate.runner.outcome_log import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
 
@@ -86,11 +87,12 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
     real_print = builtins.print
 
     def print_and_record(*values: object, **options: Any) -> None:
-        real_print(*values, **options | {"flush": True})
+        shown = values if options.get("file") else [without_secrets(str(value)) for value in values]
+        real_print(*shown, **options | {"flush": True})
         recorder.record_printed(values)
 
     def show_and_record(error: BaseException | None) -> None:
-        traceback.print_exception(error)
+        sys.stderr.write(without_secrets("".join(traceback.format_exception(error))))
         recorder.record_uncaught(error)
 
     # The steps stay plain Python, so their outcomes are taken from what they print. Only the fork gets these patches.

@@ -8,11 +8,12 @@ from typing import TypeVar, cast
 
 from fencepost.base.host.orphans import Reaper
 from fencepost.base.host.process_trees import signal_process_group
+from fencepost.base.text import add_secret_value
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.hangs import HANG_SIGNAL, heartbeat_count
 from fencepost.gate.engine.stopwatch import Stopwatch
-from fencepost.gate.runner.child import ChildJob, Hang, run_job
+from fencepost.gate.runner.child import ChildJob, Hang, SecretValues, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
 from fencepost.storage.scratch import scratch_directory
 
@@ -85,7 +86,10 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits) -> object:
     while elapsed_s < kill_at_s:
         if child.pipe.poll(POLL_S):
             message = child.receive()
-            return Exit(monitor.current()) if message is None else message
+            if not isinstance(message, SecretValues):
+                return Exit(monitor.current()) if message is None else message
+            for value in message.values:
+                add_secret_value(value)
         elapsed_s = stopwatch.elapsed()
         if hang is None and heartbeat_count() != heartbeats:
             heartbeats = heartbeat_count()

@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from fencepost.base.text import redact
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.report.answers import answer_table, distinct_answers, earlier_answer_tables
 from fencepost.gate.results import Priority
@@ -46,6 +47,7 @@ class Answers(Technique):
 
 def compare_or_keep(context: CheckContext, earlier_forms: Callable[[], list[list[str]]]) -> None:
     """Compare the output of the check with the saved one or, with ``--keep``, save it."""
+    context.output = list(map(redact, context.output))  # an argument may be a secret, too
     saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
     if context.settings.keep:
         saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")

@@ -16,6 +16,7 @@ from pathlib import Path
 from types import TracebackType
 
 from fencepost.base.call_sites import CallStack, call_stack, raising_stack
+from fencepost.base.text import without_secrets
 from fencepost.deployment.failpoints import THIS_WORKER_PROCESS, StatementCaller
 from fencepost.deployment.protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
 from fencepost.deployment.slow_job import current_event_loop
@@ -193,7 +194,7 @@ class StepRecorder:
             return
         elif not self._board.reports_statements:  # up to the fault, any statement may be the one that it strikes
             self._statements_since_job += 1
-        subject = " ".join(subject.split())[:MAX_STATEMENT_LENGTH]
+        subject = " ".join(without_secrets(subject).split())[:MAX_STATEMENT_LENGTH]
         caller = caller or StatementCaller(threading.get_native_id(), call_stack(), is_implicit=False)
         step = Step(
             self._worker,

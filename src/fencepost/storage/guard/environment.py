@@ -16,7 +16,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import fork_safe_environment
-from fencepost.base.text import add_secret
+from fencepost.base.text import add_secret, add_secret_variables
 from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind, ServerURL
 from fencepost.storage.guard.policy import ALLOW_HOSTS, BLOCK_NETWORK, SANDBOXED, Policy
 
@@ -93,7 +93,8 @@ def forget_libpq_settings() -> None:
 
 
 def add_secrets() -> None:
-    """Keep the passwords in the environment out of all output."""
+    """Keep the secrets in the environment out of all output."""
+    add_secret_variables()
     add_secret(os.environ.get("PGPASSWORD", ""))
     for name in (*URL_VARIABLES.values(), "FENCEPOST_DATABASE", "FENCEPOST_EXAMPLES"):
         if url := _url_in(name):
