@@ -45,13 +45,15 @@ def test_no_statement_has_the_number_zero():
     assert calls == []
 
 
-def test_a_reproducer_from_an_earlier_release_locks_only_its_own_file():
-    with contextlib.closing(sqlite3.connect("real.db", timeout=0)) as real:
-        real.execute("CREATE TABLE orders (id)")
-        with while_read():
-            real.execute("DROP TABLE orders")
-            with contextlib.closing(sqlite3.connect("queue.db", timeout=0)) as own, pytest.raises(sqlite3.Error):
-                own.execute("DROP TABLE numbers")
+def test_a_read_lock_covers_only_the_directory_of_the_address(tmp_path):
+    (tmp_path / "own").mkdir()
+    with contextlib.closing(sqlite3.connect("own/data.db", timeout=0)) as own:
+        own.execute("CREATE TABLE orders (id)")
+        with while_read(address=str(tmp_path / "own" / "data.db")):
+            insert_two_rows()
+            with pytest.raises(sqlite3.OperationalError, match="database is locked"):
+                own.execute("DROP TABLE orders")
+    assert stored_rows() == [1, 2]
 
 
 def test_a_write_lock_covers_a_database_below_the_address(tmp_path):

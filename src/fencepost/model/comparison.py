@@ -12,7 +12,7 @@ class Scalar:
     type_name: str
     text: str
     spelled_out: object = field(compare=False)
-    """The object with all its internals, as a saved table or reproducer may have it."""
+    """The object with all its internals, as a saved table may have it."""
 
     def __repr__(self) -> str:
         return self.text

@@ -101,21 +101,6 @@ def test_a_hang_is_shown_and_ended(tmp_path):
     assert conclusion(tmp_path, file) == (1, "This run showed the bug.")
 
 
-@pytest.mark.integration
-@pytest.mark.essential
-@pytest.mark.parametrize(("day", "status"), [(2, 1), (3, 0)])
-def test_a_reproducer_of_release_0_9_still_recognizes_a_date(tmp_path, day, status):
-    (tmp_path / "old.py").write_text(f"""
-import datetime
-from fencepost import confirm_bug
-with confirm_bug(prints=[("actual:  ", "['datetime.date(2030, 1, 2)']")]):
-    print("expected: []")
-    print("actual:  ", repr([datetime.date(2030, 1, {day})]))
-""")
-    process = run(tmp_path, sys.executable, "old.py")
-    assert (process.returncode, process.stderr) == (status, "")
-
-
 def test_a_long_value_is_spread_over_several_lines():
     value = repr([f"it's job\n{number}" for number in range(50)] + ["x" * 300])
     draft = Draft(lines=("import os", "", "print()"), expectation=Expectation((Printed(ACTUAL, value),)))

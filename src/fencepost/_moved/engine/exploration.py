@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.gate.engine.exploration``."""
-
-from fencepost.gate.engine.exploration import *

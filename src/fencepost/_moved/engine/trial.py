@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.gate.engine.trial``."""
-
-from fencepost.gate.engine.trial import *

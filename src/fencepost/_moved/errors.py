@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.base.errors``."""
-
-from fencepost.base.errors import *

@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.storage.interception.failpoints``."""
-
-from fencepost.storage.interception.failpoints import *

@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.gate.stats``."""
-
-from fencepost.gate.stats import *

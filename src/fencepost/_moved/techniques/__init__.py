@@ -1,1 +1,0 @@
-"""Moved to ``fencepost.gate.techniques``."""

@@ -1,3 +1,0 @@
-"""Moved to ``fencepost.gate.techniques.base``."""
-
-from fencepost.gate.techniques.base import *
