@@ -6,7 +6,6 @@ import inspect
 import os
 import pkgutil
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -97,22 +96,6 @@ def use_instruments() -> None:
         print("Instruments leaves pytest in sys.modules")
 
 
-def load_target(path: Path) -> None:
-    """Load a check file under the guard, and leave both contexts again."""
-    guard = importlib.import_module("fencepost.storage.guard")
-    loading = importlib.import_module("fencepost.gate.runner.loading")
-    import_path = list(sys.path)
-    environment = dict(os.environ)
-    real_sleep = time.sleep
-    with reporting_changes("loaded_target"), guard.installed(guard.Policy.of()), loading.loaded_target(path):
-        if time.sleep is real_sleep:
-            print("loaded_target patches nothing")
-    if sys.path != import_path:
-        print("loaded_target changes sys.path")
-    if os.environ != environment:
-        print("loaded_target changes os.environ")
-
-
 def run_races(path: Path) -> None:
     """Run a race on each kind of database."""
     sys.path.append(str(Path(__file__).parents[1]))
@@ -133,8 +116,6 @@ def run_races(path: Path) -> None:
 if __name__ == "__main__":
     if sys.argv[1] == "imports":
         import_every_module()
-    elif sys.argv[1] == "target":
-        load_target(Path(sys.argv[2]))
     elif sys.argv[1] == "races":
         run_races(Path(sys.argv[2]))
     else:

@@ -13,7 +13,6 @@ import pytest
 
 import fencepost
 from fencepost.base.signatures import signature_of
-from fencepost.cli.drafts.examples import parameters_of
 from fencepost.gate.runner import Runner
 from fencepost.races.callbacks import takes_arguments
 from stateful_tests import omissions
@@ -79,11 +78,6 @@ def test_race_takes_such_functions(tmp_path):
 def test_an_invariant_can_be_such_a_function():
     assert takes_arguments(defined("def f(session: Session): pass"))
     assert not takes_arguments(defined("def f() -> Optional[bool]: pass"))
-
-
-def test_a_draft_reads_such_a_function():
-    parameters = parameters_of(defined("def f(client: redis.Redis | None, count: int): pass"))
-    assert [parameter.annotation for parameter in parameters] == ["redis.Redis | None", int]
 
 
 def test_the_gate_generates_values_of_such_a_type(tmp_path):

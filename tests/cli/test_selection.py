@@ -124,7 +124,7 @@ def test_the_rerun_command_repeats_the_options(tmp_path):
 @pytest.mark.parametrize(
     ("source", "expected"),
     [
-        ("class Queue:\n    pass\n", "for another interface, draft a check file with `fencepost try MODULE:CLASS`"),
+        ("class Queue:\n    pass\n", "for another interface, start a check file with `fencepost try MODULE:CLASS`"),
         ("import nowhere\n", "jobs.py:1: cannot import jobs.py: ModuleNotFoundError"),
     ],
 )

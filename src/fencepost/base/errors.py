@@ -6,17 +6,12 @@ from collections.abc import Iterator, Sequence
 class ConfigError(Exception):
     """The check file or the options make checking impossible. The message is one line for the user.
 
-    ``program`` holds lines of code that show the problem. If the problem is with one operation of a check file,
-    ``function`` is its name, and ``reason`` is the part of the message that says what is wrong with it.
+    ``program`` holds lines of code that show the problem.
     """
 
-    def __init__(
-        self, message: str, program: Sequence[str] = (), *, function: str | None = None, reason: str = ""
-    ) -> None:
+    def __init__(self, message: str, program: Sequence[str] = ()) -> None:
         super().__init__(message)
         self.program = program
-        self.function = function
-        self.reason = reason
 
 
 class Unsupported(Exception):

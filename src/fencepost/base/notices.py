@@ -31,8 +31,6 @@ class Topic(StrEnum):
     """A warning that limits what the verdict means, so the report shows it next to the verdict."""
     UNSEEN_DRIVER = "unseen driver"
     """The text is the name of a driver whose statements Fencepost cannot intercept."""
-    STOPPED = "stopped"
-    """The sandbox stopped a function of a draft."""
     INTERNAL_ERROR = "internal error"
     """The first line of the text says what Fencepost was doing, and the rest is a traceback."""
 

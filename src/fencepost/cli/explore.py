@@ -25,7 +25,7 @@ ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the en
 
 def run(options: ExploreOptions) -> int:
     with guarded(options.policy), changed_environment({DATABASE_VARIABLE: options.database}):
-        with loaded_target(options.file, undo_patches=False) as target:
+        with loaded_target(options.file) as target:
             target.require_exact_model()
             try:
                 print(*_explore(target), sep="\n")

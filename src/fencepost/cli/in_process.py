@@ -12,12 +12,12 @@ from fencepost.storage.guard.policy import Policy
 
 
 @contextlib.contextmanager
-def guarded(policy: Policy) -> Iterator[Inbox]:
+def guarded(policy: Policy) -> Iterator[None]:
     """Install the guard. On exit, print its warnings, and raise ``ConfigError`` if it refused a connection."""
     with contextlib.closing(Inbox()) as inbox, changed_environment(inbox.environment):
         guard.install_permanently(policy)  # threads and atexit handlers of the user's code outlive this context
         try:
-            yield inbox
+            yield
         finally:
             inbox.receive()
             for notice in inbox.received:

@@ -85,7 +85,7 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
 @cache
 def _load(file: Path) -> Target:
     """Load the file once, for all turns of this process."""
-    target = _until_exit().enter_context(loaded_target(file, undo_patches=False))
+    target = _until_exit().enter_context(loaded_target(file))
     target.require_exact_model()
     if isinstance(target.storage, ServerStorage) and target.storage.is_ours:
         post(

@@ -3,6 +3,7 @@
 import pytest
 
 from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.engine.fork import Fork
 from fencepost.gate.inference.unobserved import unobserved_data_warnings
 from fencepost.gate.report.answers import earlier_answer_tables
 from fencepost.gate.runner import Check, Status
@@ -53,10 +54,24 @@ def test_a_bug_behind_several_preconditions_is_found_among_many_operations(funct
     assert result.message == "ship() leaves a partial write if its process is killed"
 
 
+def examined(path, examine):
+    """Return what a function finds in a loaded file. That takes a fork, since the patches stay in its process."""
+
+    def run(pipe):
+        with loaded_target(path) as target:
+            result = examine(target)
+        pipe.send(result)
+
+    with Fork(run) as fork:
+        return fork.receive()
+
+
 def warnings_for(path):
-    with loaded_target(path) as target:
+    def warnings(target):
         assert Exploration(target).scenarios
         return list(unobserved_data_warnings(target, target.model))
+
+    return examined(path, warnings)
 
 
 AUDITED = """
@@ -107,8 +122,7 @@ def code(r): return r.get("code")
 @pytest.mark.essential
 def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))
-    with loaded_target(path) as target:
-        earlier = earlier_answer_tables(Exploration(target))[0]
+    earlier = examined(path, lambda target: earlier_answer_tables(Exploration(target))[0])
     path.with_suffix(".answers.txt").write_text("\n".join(earlier))
     result = run_check(path, Check("answers", "all"))
     assert result.status is Status.PASSED

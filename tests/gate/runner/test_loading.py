@@ -1,27 +1,14 @@
-"""The patches of a loaded file end with its context, except in a process that must stay guarded until it exits."""
-
-import sys
+"""A process that has loaded a file stays guarded until it exits."""
 
 import pytest
 
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
-from tests.check_files import RACY, REDIS_LIST, write_check_file
-from tests.cli.helpers import COMMAND, ROOT, run
+from tests.check_files import REDIS_LIST, write_check_file
+from tests.cli.helpers import COMMAND, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
-POSTGRES_TABLE = """
-import psycopg
-
-def open(url):
-    con = psycopg.connect(url, autocommit=True)
-    con.execute("CREATE TABLE IF NOT EXISTS t ()")
-    return con
-
-def add(con):
-    con.execute("INSERT INTO t DEFAULT VALUES")
-"""
 FLUSHES_AT_EXIT = """
 import atexit, pathlib
 
@@ -32,14 +19,6 @@ _client.ping()
 atexit.register(pathlib.Path("handler has run").resolve().touch)
 atexit.register(_client.flushall)
 """
-
-
-@pytest.mark.parametrize("text", [RACY, REDIS_LIST, POSTGRES_TABLE], ids=["files", "redis", "postgres"])
-def test_leaving_a_loaded_target_restores_all_that_was_patched(text, tmp_path):
-    path = write_check_file(tmp_path, text)
-    process = run(tmp_path, sys.executable, "-P", ROOT / "tests" / "no_side_effects.py", "target", path)
-    assert process.returncode == 0, process.stderr
-    assert process.stdout.splitlines() == []
 
 
 @pytest.mark.parametrize("command", [["gate", "-k", "answers"], ["explore"]], ids=["gate", "explore"])

@@ -132,9 +132,8 @@ def raise_if_mistake(target: Target, error: BaseException, *, uses_event_loop: b
     frame = traceback.extract_tb(error.__traceback__)[-1]
     is_deliberate = (frame.line or "").startswith("raise")
     if frame.filename == target.module.__file__ and not is_deliberate:
-        reason = f"{type(error).__name__}: {error}"
         location = f"{Path(frame.filename).name}:{frame.lineno}"
-        raise ConfigError(f"{location}: {reason}", function=frame.name, reason=reason) from error
+        raise ConfigError(f"{location}: {type(error).__name__}: {error}") from error
 
 
 def _looks_like_a_typo(error: BaseException) -> bool:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, shorten
-from fencepost.gate.engine.draft_sandbox import monitor_for_calls
+from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.target.functions import CheckFunction
@@ -72,7 +72,7 @@ def _run(target: Target, function: CheckFunction, directory: Path, scratch: Path
     if target.effects:
         target.effects.stop_recording()
     instruments = target.instruments
-    activity = monitor_for_calls(function.name, pipe, instruments.sqlite)
+    activity = ActivityMonitor()
     loops = EventLoops(instruments.clock, activity, has_connections=lambda: False)
     arguments = [target.storage.address(directory)] if takes_address(function) else []
     try:

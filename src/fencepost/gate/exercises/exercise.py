@@ -67,7 +67,7 @@ class Exercise(Target):
         if not any(hasattr(solution, name) for name in (*functions, *OTHER_FUNCTIONS[self.name])):
             raise ConfigError(
                 f"--{self.name} is for code with the functions of {self.name}.py, such as {listed(functions)}; "
-                "for another interface, draft a check file with `fencepost try MODULE:CLASS`"
+                "for another interface, start a check file with `fencepost try MODULE:CLASS`"
             )
         return solution
 

@@ -12,21 +12,19 @@ from multiprocessing.connection import Connection
 from typing import cast
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.client_processes import Client, ClientProcesses, make_call
 from fencepost.gate.engine.clients import OpenErrors
-from fencepost.gate.engine.draft_sandbox import monitor_for_calls
 from fencepost.gate.engine.fork import confine_to
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Prefix, Snapshot
 from fencepost.gate.inference.imprints import Digest, Imprint, digests_of, imprint_of
-from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Ticket
 from fencepost.model.clients import KILL, ClientCall, Script
 from fencepost.model.history import Operation
-from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.failpoints import on_blocked
 from fencepost.storage.parts import Part
 from fencepost.storage.scratch import scratch_directory
@@ -92,10 +90,7 @@ def serve(target: Target, clock_offset_s: float, pipe: Connection) -> None:
     with scratch_directory() as scratch:
         confine_to(scratch)
         signal.alarm(FIRST_OPEN_TIMEOUT_S)
-        if guard.policy.is_sandboxed:  # the first restore may start a server, which the sandbox would forbid
-            target.storage.restore(scratch / STORAGE_DIRECTORY, None)
-        activity = monitor_for_calls("open", pipe, target.instruments.sqlite)
-        with Session(target, scratch, activity) as session:
+        with Session(target, scratch, ActivityMonitor()) as session:
             session.clients.report_open_errors_as(OpenErrors.CONFIG_ERRORS)  # no faults are injected here
             _prepare_initial_snapshot(session, clock_offset_s)
             responder = _Responder(session, pipe)

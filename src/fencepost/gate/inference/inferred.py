@@ -215,24 +215,14 @@ class InferredModel(ProbedModel):
 
     def require_useful_calls(self) -> None:
         """Raise ``ConfigError`` if the exploration shows that checks would pass without trying anything."""
-        if errors := self.useless_operations():
-            raise errors[0]
+        for name, steps in self.machine.steps_by_operation(self._operations.names).items():
+            self._require_useful_operation(name, [step.result for step in steps])
         if not any(step.changes_state for step in self.machine.steps.values()):
             line = self._target.function("open").line
             raise ConfigError(
                 f"{line}: no operation changes the stored data;"
                 " add an operation that writes to the path or URL that open() receives"
             )
-
-    def useless_operations(self) -> list[ConfigError]:
-        """Return an error for each operation that is never called, or that always raises the same exception."""
-        errors = []
-        for name, steps in self.machine.steps_by_operation(self._operations.names).items():
-            try:
-                self._require_useful_operation(name, [step.result for step in steps])
-            except ConfigError as error:
-                errors.append(error)
-        return errors
 
     def _require_useful_operation(self, name: str, results: Sequence[object]) -> None:
         function = self._target.function(name)

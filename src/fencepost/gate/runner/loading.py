@@ -3,14 +3,11 @@
 import contextlib
 from collections.abc import Iterator
 from dataclasses import replace
-from multiprocessing.connection import Connection
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.system import IS_LINUX
 from fencepost.gate.diagnosis.leniency import lenient_readings
-from fencepost.gate.engine.draft_sandbox import sandbox_worker
-from fencepost.gate.engine.fork import Fork, confine_to
 from fencepost.gate.engine.setup import with_completed_setup
 from fencepost.gate.exercises.exercise import exercise_solved_by, load_exercise
 from fencepost.gate.inference.inferred import with_inferred_model
@@ -19,11 +16,9 @@ from fencepost.gate.target.environment import Environment, prepared_environment
 from fencepost.gate.target.loader import import_check_file, load_target
 from fencepost.gate.target.options import WORKER_OPTIONS, warn_of_ignored_options
 from fencepost.gate.target.setup import declared_setup
-from fencepost.gate.target.source import CALL_NAMES, WORKER_NAMES, Source
+from fencepost.gate.target.source import CALL_NAMES, PLACEHOLDER, WORKER_NAMES, Source
 from fencepost.gate.target.target import Target
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.storage.guard.rules import guard
-from fencepost.storage.scratch import own_directories, scratch_directory
 
 
 def read_source(path: Path, exercise: str | None = None) -> Source:
@@ -34,6 +29,11 @@ def read_source(path: Path, exercise: str | None = None) -> Source:
     source = Source(path.resolve())
     if not (exercise or exercise_solved_by(source) or source.names & (CALL_NAMES | WORKER_NAMES)):
         raise ConfigError(f"{path.name}: open() is missing; define open(path) to return the object to test")
+    if source.placeholder_lines:
+        raise ConfigError(
+            f"{path.name}:{source.placeholder_lines[0]}: the template is unfinished;"
+            f" replace each {PLACEHOLDER} line with your code"
+        )
     return source
 
 
@@ -57,8 +57,6 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
     home = environment.import_directory
     for storage in environment.storages:
         environment.resources.callback(storage.remove, home)
-    if guard.policy.is_sandboxed:
-        _import_in_sandbox(source, environment)
     with contextlib.chdir(home):  # a worker may keep its files in its working directory
         module = import_check_file(source, source.path.stem)  # a worker finds its jobs under this name
     if setup := declared_setup(module):
@@ -69,32 +67,14 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
     return WorkerTarget(module, home, environment.storages, environment.resources)
 
 
-def _import_in_sandbox(source: Source, environment: Environment) -> None:
-    """Try the import of a worker's draft in a fork, since it creates the queue. This process must stay unrestricted."""
-
-    def run(pipe: Connection) -> None:
-        confine_to(scratch)
-        sandbox_worker(own_directories(), environment.instruments.sqlite)
-        import_check_file(source, source.path.stem)
-        pipe.send("imported")
-
-    with scratch_directory() as scratch, Fork(run) as fork:
-        if fork.receive() is None:
-            raise ConfigError(f"the import of {source.path.name} exits the process")
-    environment.storage.restore(environment.import_directory, None)
-
-
 @contextlib.contextmanager
-def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
+def loaded_target(path: Path) -> Iterator[Target]:
     """Load a file into this process, for a command that calls its functions itself. The guard must be installed.
 
-    A process that loads only one file should pass ``undo_patches=False``, so that the threads and exit handlers of the
-    code under test stay intercepted. Only then is the server in ``FENCEPOST_DATABASE`` used instead of a temporary one.
+    The patches stay until the process exits, so it can load only one file.
     """
     source = read_source(path)
-    # Only the patches protect the user's server, so use that server only if they stay installed.
-    database = "" if undo_patches else database_from_environment()
-    with prepared_environment(source, database, undo_patches=undo_patches) as environment:
+    with prepared_environment(source, database_from_environment()) as environment:
         target = load(source, environment)
         if isinstance(target, WorkerTarget):
             raise ConfigError(f"{path} defines a worker; check it with `fencepost gate` or `fencepost chaos`")

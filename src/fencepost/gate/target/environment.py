@@ -45,36 +45,30 @@ class Environment:
 
 
 @contextlib.contextmanager
-def prepared_environment(source: Source, database: str, *, undo_patches: bool = False) -> Iterator[Environment]:
+def prepared_environment(source: Source, database: str) -> Iterator[Environment]:
     """Install all interceptors, and run the storage that a check file needs within the context.
 
     ``database`` is the URL given by ``--database``, or empty. The guard must be installed already.
 
-    The interceptors stay until the process exits, unless ``undo_patches`` is set. That is because the threads and
-    ``atexit`` handlers of the code under test outlive the context, and may still import modules or use a borrowed
-    database.
+    The interceptors stay until the process exits, because the threads and ``atexit`` handlers of the code under test
+    outlive the context, and may still import modules or use a borrowed database.
     """
     patches = contextlib.ExitStack()
-    if not undo_patches:
-        hold_until_exit(patches)
+    hold_until_exit(patches)
     instruments = Instruments()
-    try:
-        patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
-        patches.enter_context(instruments.installed())
-        patches.enter_context(DjangoClientInterceptor().installed())
-        with Resources() as resources:
-            variables.add_secrets()
-            storages = []
-            for storage_type in source.storages:
-                storages.append(storage_type.create(instruments, resources, database))
-                for interceptor in storages[-1].interceptors():
-                    patches.enter_context(interceptor.installed())
-            environment = Environment(instruments, resources, storages, _create_import_storage(storages, resources))
-            environment.hide_other_servers()
-            yield environment
-    finally:
-        if undo_patches:
-            patches.close()
+    patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
+    patches.enter_context(instruments.installed())
+    patches.enter_context(DjangoClientInterceptor().installed())
+    with Resources() as resources:
+        variables.add_secrets()
+        storages = []
+        for storage_type in source.storages:
+            storages.append(storage_type.create(instruments, resources, database))
+            for interceptor in storages[-1].interceptors():
+                patches.enter_context(interceptor.installed())
+        environment = Environment(instruments, resources, storages, _create_import_storage(storages, resources))
+        environment.hide_other_servers()
+        yield environment
 
 
 def _create_import_storage(storages: Sequence[Storage[Any]], resources: Resources) -> Path:

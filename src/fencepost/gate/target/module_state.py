@@ -38,8 +38,6 @@ class ModuleState:
     def __init__(self) -> None:
         self.selected: list[Variable] = []
         """What ``restore`` restores. It is empty for most check files."""
-        self.restores_all = False
-        """Whether it restores every variable that has changed instead. That could hide a bug, but suits a draft."""
         self._saved: dict[Variable, _Saved] = {}
 
     def save(self, modules: Mapping[str, object]) -> None:
@@ -59,7 +57,7 @@ class ModuleState:
         ]
 
     def restore(self) -> None:
-        for variable in self.changed() if self.restores_all else self.selected:
+        for variable in self.selected:
             namespace, value, items = self._saved[variable]
             setattr(namespace, variable.name, value)
             if type(value) is _CACHED_FUNCTION:

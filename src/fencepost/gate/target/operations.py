@@ -63,7 +63,7 @@ def operation_error(function: CheckFunction, reason: str, *, remedy: str = "") -
     message = f"{function.line}: {function.name}() {reason}"
     if remedy:
         message += f"; {remedy}"
-    return ConfigError(message, function=function.name, reason=reason)
+    return ConfigError(message)
 
 
 def _is_candidate(module: ModuleType, name: str) -> bool:

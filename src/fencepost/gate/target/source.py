@@ -27,6 +27,8 @@ CALL_NAMES = {"open", "MODEL"}
 """A file that defines one of these has functions for Fencepost to call."""
 WORKER_NAMES = {"WORKER", "worker"}
 """Otherwise, a file that defines one of these starts a whole worker."""
+PLACEHOLDER = "TODO"
+"""As a statement of its own, this name marks a place in a template that the user must fill in."""
 
 Import = ast.Import | ast.ImportFrom
 
@@ -61,6 +63,12 @@ class Source:
     def is_worker(self) -> bool:
         """Whether the file starts a whole worker, as opposed to having functions for Fencepost to call."""
         return bool(self.names & WORKER_NAMES) and not self.names & CALL_NAMES
+
+    @cached_property
+    def placeholder_lines(self) -> list[int]:
+        """The lines that are still as in a template of ``fencepost try``, in order."""
+        values = (node.value for node in ast.walk(self.tree) if isinstance(node, ast.Expr))
+        return sorted(value.lineno for value in values if isinstance(value, ast.Name) and value.id == PLACEHOLDER)
 
     @cached_property
     def storages(self) -> list[StorageType]:

@@ -26,7 +26,6 @@ from fencepost.program.worker_drivers import failpoints_in_files, failpoints_in_
 from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, join_deployment
 from fencepost.storage import guard
-from fencepost.storage.guard.policy import Policy
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.postgres.interceptor import guard_routes_through
 from fencepost.storage.time.clock import import_time_machine
@@ -87,10 +86,6 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
         hold_until_exit(follow_time_warp(TimeWarp(Path(directory))))
         available = {**DRIVERS, "postgres": _failpoints_in_guarded_postgres}
         drivers = [available[name] for name in settings.drivers]
-        if Policy.from_environment().is_sandboxed:
-            from fencepost.gate.engine.draft_sandbox import sandbox_worker  # noqa: PLC0415 - slow, and rarely needed
-
-            sandbox_worker([Path(directory), Path(settings.working_directory)], instruments.sqlite)
         has_joined = join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
         if has_joined:
             record_this_process(Path(directory))
