@@ -72,6 +72,11 @@ def import_libraries() -> None:
 
 def show_all(scratch: str) -> None:
     from fencepost.races.side_channels import noting_side_channels
+    from fencepost.sandbox.confinement import Confinement
+    from fencepost.sandbox.entry import watching_process
+    from fencepost.sandbox.listeners import Listeners
+    from fencepost.sandbox.permit import Permit
+    from fencepost.sandbox.runs import RunSandbox
     from fencepost.storage import guard
     from fencepost.storage.interception.django_client import DjangoClientInterceptor
     from fencepost.storage.interception.instruments import Instruments
@@ -83,7 +88,10 @@ def show_all(scratch: str) -> None:
     from fencepost.web.replay.messages import ReplaySetup
     from fencepost.web.replay.server import ForkServer
 
-    with guard.installed(guard.Policy()):
+    sandbox = RunSandbox(Permit(directory=scratch), sys.exit, 0, Listeners(0, bytearray()), Confinement())
+    with watching_process(sandbox):
+        show("the sandbox of a run")
+    with guard.installed(sandbox):
         show("the guard")
     with Instruments().installed(), DjangoClientInterceptor().installed(), RedisInterceptor().installed():
         show("the interceptors of the gate")

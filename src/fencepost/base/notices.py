@@ -25,7 +25,7 @@ class Topic(StrEnum):
     """What a notice is about."""
 
     REFUSED = "refused"
-    """The guard refused a connection, so the run must stop."""
+    """The sandbox or the guard has refused something, so the run must stop."""
     WARNING = "warning"
     UNCHECKED = "unchecked"
     """A warning that limits what the verdict means, so the report shows it next to the verdict."""
@@ -79,20 +79,33 @@ def post_internal_error(error: BaseException, context: str) -> None:
     post(notice.topic, notice.text)
 
 
+def create_file(directory: str | None) -> str:
+    """Return the path of a new file for notices, which is the value for ``VARIABLE``."""
+    descriptor, path = tempfile.mkstemp(prefix="fencepost-notices-", dir=directory)
+    os.close(descriptor)
+    return path
+
+
+def first_refusal() -> str | None:
+    """Return the text of the first refusal that any process has posted, for a run that has no ``Inbox``."""
+    path = os.environ.get(VARIABLE)
+    *lines, _partial_line = Path(path).read_bytes().split(b"\n") if path else [b""]
+    return next((text for topic, text in map(json.loads, lines) if topic == Topic.REFUSED), None)
+
+
 class Inbox:
     """Receives the notices of all processes that inherit the variables in ``self.environment``."""
 
-    def __init__(self) -> None:
-        descriptor, path = tempfile.mkstemp(prefix="fencepost-notices-")
-        self.environment = {VARIABLE: path}
-        self._path = Path(path)
-        self._file = os.fdopen(descriptor, "rb")
+    def __init__(self, directory: str | None = None) -> None:
+        self._path = Path(create_file(directory))
+        self.environment = {VARIABLE: str(self._path)}
+        self._file = self._path.open("rb")
         self._partial_line = b""
         self.received: list[Notice] = []
 
     def close(self) -> None:
         self._file.close()
-        self._path.unlink(missing_ok=True)  # a runner removes it as well, in case this process is killed
+        self._path.unlink(missing_ok=True)
 
     def receive(self) -> list[Notice]:
         """Return the notices that arrived since the last call, leaving out duplicates of earlier notices."""
@@ -116,7 +129,7 @@ class Inbox:
 def forwarding_warnings() -> Iterator[Inbox]:
     """Provide an inbox for a reproducer, and pass on only the notices that are meant for the user.
 
-    A connection that the guard refuses must fail the reproducer, but not end the run and lose the finding.
+    A refusal must fail the reproducer, but not end the run and lose the finding.
     """
     with contextlib.closing(Inbox()) as inbox:
         yield inbox

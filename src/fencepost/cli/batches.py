@@ -17,7 +17,7 @@ from fencepost.base.notices import Notice
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.settings import RunSettings
-from fencepost.storage.guard.policy import Policy
+from fencepost.sandbox.policy import Policy
 
 CONNECT_TIMEOUT_S = 10
 CLUSTER_RETRIES = 3  # a machine may die in the middle of a batch

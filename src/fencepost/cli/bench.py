@@ -8,13 +8,16 @@ import multiprocessing
 import os
 import signal
 import sys
+import tempfile
 from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
+from dataclasses import replace
+from functools import partial
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import changed_environment
-from fencepost.cli.in_process import guarded
 from fencepost.cli.measurement import TURN_S, Measurement, measure_turn
 from fencepost.cli.options import BenchOptions
+from fencepost.cli.sandboxed import call_in_sandbox
 from fencepost.gate.report import bench
 from fencepost.gate.settings import DATABASE_VARIABLE
 
@@ -25,24 +28,37 @@ DURABLE_PRAGMAS = {"journal_mode": "DELETE", "synchronous": "EXTRA"}
 def run(options: BenchOptions) -> int:
     if not os.path.isdir(options.directory):
         raise ConfigError(f"--folder: no such directory: {options.directory}")
-    pragmas = DURABLE_PRAGMAS if options.durable else {}
-    with guarded(options.policy), changed_environment({DATABASE_VARIABLE: options.database}):
-        measurements = _measure_in_turns(options, pragmas)
-        names = [file.stem for file in options.files]
-        print(*bench.timing_table(names, [measurement.microseconds for measurement in measurements]), sep="\n")
-        for name in pragmas:
-            print(bench.pragma_row(name, [measurement.requested_pragmas for measurement in measurements]))
+    measurements = measure(options)
+    names = [file.stem for file in options.files]
+    print(*bench.timing_table(names, [measurement.microseconds for measurement in measurements]), sep="\n")
+    for name in _pragmas(options):
+        print(bench.pragma_row(name, [measurement.requested_pragmas for measurement in measurements]))
     return 0
 
 
-def _measure_in_turns(options: BenchOptions, pragmas: dict[str, str]) -> list[Measurement]:
+def measure(options: BenchOptions) -> list[Measurement]:
+    """Return the timings of each file."""
+    with (
+        tempfile.TemporaryDirectory(prefix="fencepost-", dir=os.path.abspath(options.directory)) as directory,
+        changed_environment({DATABASE_VARIABLE: options.database}),
+    ):
+        in_turns = partial(_measure_in_turns, replace(options, directory=directory))
+        return call_in_sandbox(in_turns, options.policy, [directory, options.database])
+
+
+def _pragmas(options: BenchOptions) -> dict[str, str]:
+    return DURABLE_PRAGMAS if options.durable else {}
+
+
+def _measure_in_turns(options: BenchOptions) -> list[Measurement]:
+    pragmas = _pragmas(options)
     processes = [_start_process() for _ in options.files]
     totals = [Measurement() for _ in options.files]
     turns = max(1, round(options.seconds / TURN_S))
     try:
         for turn in range(turns):
             for file, process, total in zip(options.files, processes, totals, strict=True):
-                future = process.submit(measure_turn, file, options.directory, pragmas, options.policy, seed=turn)
+                future = process.submit(measure_turn, file, options.directory, pragmas, seed=turn)
                 try:
                     total.extend(future.result())
                 except BrokenExecutor:

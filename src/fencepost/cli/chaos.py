@@ -94,7 +94,7 @@ class Campaign:
             path=Path(os.path.abspath(self._options.file)),
             source=self._source,
             techniques=tuple(self._techniques),
-            policy=self._options.policy,
+            policy=self._options.policy.with_environment(),  # another machine has other variables
             seed=next(self._seeds),
             seconds=min(BATCH_S, self._seconds_left()),
             # On a cluster, the password would cross the network, and "localhost" would be another server.

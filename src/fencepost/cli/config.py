@@ -16,9 +16,9 @@ from fencepost.base.errors import ConfigError
 from fencepost.findings.paths import find_pyproject
 
 TYPO_SIMILARITY = 0.8  # stricter than the default of difflib, which suggests unrelated keys
-LIST_KEYS = ("allow_host", "files", "known")
-SHARED_KEYS = ("allow_host", "block_network", "database")
-"""These keys control what a file connects to, so other commands use them too. The rest apply only to ``gate``."""
+LIST_KEYS = ("allow_host", "allow_path", "allow_program", "files", "known")
+SHARED_KEYS = ("allow_host", "allow_path", "allow_program", "database")
+"""These keys control what a file may reach, so other commands use them too. The rest apply only to ``gate``."""
 
 
 @dataclass(frozen=True)
@@ -60,6 +60,7 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     project = path.parent
     files = [os.path.relpath(project / file) for file in lists.pop("files", [])]
     lists["known"] = [os.path.relpath(project / name) for name in lists.get("known", [])]
+    lists["allow_path"] = [str(project / os.path.expanduser(name)) for name in lists.get("allow_path", [])]
     return ProjectConfig(str(project), files, {**values, **lists})
 
 

@@ -1,13 +1,16 @@
 """``fencepost explore FILE``: shows what the model of a check file guarantees, and which variant the code matches."""
 
 import sys
+from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 
+from fencepost.base.callers import raising_line_if_known
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import changed_environment
 from fencepost.base.text import one_line
-from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
+from fencepost.cli.sandboxed import call_in_sandbox
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import explore
 from fencepost.gate.results import Check, Result, Status, Variants, Verdict
@@ -18,27 +21,41 @@ from fencepost.gate.settings import DATABASE_VARIABLE
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.threads import FIRST_MOMENT
 from fencepost.model.explore import InvariantViolated
-from fencepost.storage.guard.callers import raising_line_if_known
 
 ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the end of the line
 
 
-def run(options: ExploreOptions) -> int:
-    with guarded(options.policy), changed_environment({DATABASE_VARIABLE: options.database}):
-        with loaded_target(options.file) as target:
-            target.require_exact_model()
-            try:
-                print(*_explore(target), sep="\n")
-            except InvariantViolated as error:
-                print(one_line(str(error)))
-                return Verdict.INVALID.exit_status
+@dataclass(frozen=True, kw_only=True)
+class _Explored:
+    """What the rest of the command must know about the file, which only the sandbox imports."""
 
+    is_valid: bool = True
+    uses_threads: bool = False
+    has_variants: bool = False
+
+
+def run(options: ExploreOptions) -> int:
+    with changed_environment({DATABASE_VARIABLE: options.database}):
+        explored = call_in_sandbox(partial(_print_model, options.file), options.policy, [options.database])
+        if not explored.is_valid:
+            return Verdict.INVALID.exit_status
         with Runner(options.file, context=RunnerContext(policy=options.policy)) as runner:
-            if not target.options.threads:
+            if not explored.uses_threads:
                 _suggest_threads(runner)
-            if target.model.variants:
+            if explored.has_variants:
                 _print_best_variant(runner)
     return Verdict.VALID.exit_status
+
+
+def _print_model(file: Path) -> _Explored:
+    with loaded_target(file) as target:
+        target.require_exact_model()
+        try:
+            print(*_explore(target), sep="\n")
+        except InvariantViolated as error:
+            print(one_line(str(error)))
+            return _Explored(is_valid=False)
+        return _Explored(uses_threads=bool(target.options.threads), has_variants=bool(target.model.variants))
 
 
 def _explore(target: Target) -> list[str]:

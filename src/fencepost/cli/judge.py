@@ -4,11 +4,12 @@ import codecs
 import sys
 import time
 from collections.abc import Hashable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
-from fencepost.cli.in_process import guarded
 from fencepost.cli.options import JudgeOptions
+from fencepost.cli.sandboxed import call_in_sandbox
 from fencepost.gate.histories.calls import calls_by_part
 from fencepost.gate.histories.events import read_events
 from fencepost.gate.report import judge
@@ -26,8 +27,13 @@ PROGRESS_INTERVAL_S = 10
 
 
 def run(options: JudgeOptions) -> int:
-    with guarded(options.policy):
-        model = _load_model(options.model)
+    if options.model in BUILT_IN_MODELS:
+        return _judge(options)
+    return call_in_sandbox(partial(_judge, options), options.policy)
+
+
+def _judge(options: JudgeOptions) -> int:
+    model = _load_model(options.model)
     try:
         events = read_events(_read_text(options.history))
         parts = calls_by_part(model, events.of_clients)

@@ -27,7 +27,6 @@ from fencepost.model.lease_queue import LeaseQueue
 from fencepost.model.linearizability import final_states
 from fencepost.storage import guard
 from fencepost.storage.base import ServerStorage
-from fencepost.storage.guard.policy import Policy
 from fencepost.storage.scratch import scratch_directory
 from fencepost.storage.sqlite.pragmas import pinned_pragmas
 
@@ -51,7 +50,7 @@ class Measurement:
         self.requested_pragmas = other.requested_pragmas
 
 
-def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy: Policy, *, seed: int) -> Measurement:
+def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], *, seed: int) -> Measurement:
     """Time random call sequences for one turn, each on an empty storage, with ``pragmas`` pinned.
 
     Files are kept below ``directory``.
@@ -59,7 +58,7 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
     rng = random.Random(seed)
     measurement = Measurement()
     try:
-        guard.install_permanently(policy)
+        guard.install_permanently()
         target = _load(file)
         target.import_code()
         model = _model_for_benchmark(target.model)

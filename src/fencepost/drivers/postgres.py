@@ -11,6 +11,7 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.imports import ModulePatch, when_imported
 from fencepost.base.signatures import signature_of
 
+SOCKET_DIRECTORIES = ("/var/run/postgresql", "/tmp")  # noqa: S108 - the defaults of libpq in Debian, and upstream
 LIBPQ_VARIABLES = {
     "host": "PGHOST",
     "hostaddr": "PGHOSTADDR",
@@ -66,12 +67,16 @@ def intercept_connects(
         yield
 
 
+def libpq_destination(given: Mapping[str, Any]) -> Destination:
+    """Return where libpq connects with these parameters."""
+    return Destination(
+        **{name: str(given.get(name) or os.environ.get(variable, "")) for name, variable in LIBPQ_VARIABLES.items()}
+    )
+
+
 def libpq_overrides(hook: ConnectHook, given: Mapping[str, Any]) -> dict[str, Any]:
     """Ask the hook about a connection with these parameters of libpq, and return the parameters to replace."""
-    settings = {
-        name: str(given.get(name) or os.environ.get(variable, "")) for name, variable in LIBPQ_VARIABLES.items()
-    }
-    detour = hook(Destination(**settings))
+    detour = hook(libpq_destination(given))
     if detour is None:
         return {}
     overrides = {

@@ -4,8 +4,9 @@ import os
 from typing import NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
+from fencepost.drivers.postgres import SOCKET_DIRECTORIES
+
 DEFAULT_POSTGRES_PORT = 5432
-SOCKET_DIRECTORIES = ("/var/run/postgresql", "/tmp")  # noqa: S108 - the defaults of libpq in Debian, and upstream
 TLS_SETTINGS = ("sslmode", "sslrootcert", "sslcert", "sslkey")
 REPLACED_URL_OPTIONS = ("host", "hostaddr", "port", "ssl", "sslnegotiation", *TLS_SETTINGS)
 

@@ -14,6 +14,8 @@ from collections.abc import Awaitable, Callable
 from types import FrameType
 from typing import Any
 
+from fencepost.sandbox.diversion import real_caller
+
 MomentMatcher = Callable[[FrameType, Any], bool]
 """Takes the frame of the caller and the C function that just returned, and returns whether this is the moment."""
 
@@ -69,7 +71,7 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
             function = PYTHON_DRIVER_WAITS[frame.f_code.co_qualname]
         else:
             return
-        if not this_thread.is_collecting and moment(frame, function):
+        if not this_thread.is_collecting and moment(real_caller(frame), function):
             sys.setprofile(None)
             reached = True
             action()

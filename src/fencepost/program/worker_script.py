@@ -11,6 +11,7 @@ from typing import NoReturn
 from fencepost.base.host.termination import exit_on_termination
 from fencepost.deployment.controller import Deployment
 from fencepost.deployment.launcher import Launcher, prepend_path
+from fencepost.program.refusals import EXIT_UNKNOWN, exit_if_refused
 
 UNUSED_HOST = "unused.invalid"  # RFC 2606: this name never resolves
 
@@ -112,9 +113,10 @@ def enqueue_or_exit(deployment: Deployment, jobs: Sequence[str]) -> None:
 
 def conclude(*, is_shown: bool | None, is_certain: bool = True) -> NoReturn:
     """Say whether the run has shown the bug, and exit: with status 1 if so, 0 if not, and 2 if that is unknown."""
+    exit_if_refused()
     if is_shown is None:
         print("\nThis program cannot tell whether the bug is there. To find out, run the check again.")
-        sys.exit(2)
+        sys.exit(EXIT_UNKNOWN)
     if not is_shown:
         print("\nThis run did not show the bug.")
         sys.exit(0)

@@ -1,15 +1,23 @@
-"""Stops a process before it changes anything that is not Fencepost's own.
+"""Stops the code under test before it writes to a file, or connects to a server, that the run does not own.
 
-It is for calls that the user has not made: the replays of the plugin, and the drafts of ``fencepost try``. It guards
-against mistakes, not against malice, and has three layers:
+It guards against mistakes, not against malice. A ``Permit`` says what the run owns, and which exceptions the user has
+named (``Policy``). Two layers enforce it:
 
-1. ``descriptors`` cuts a fork off from what is open already, and ``tripwires`` notices an attempt to use that.
-2. ``audit`` sees what Python code is about to do, and can say exactly what that is.
-3. ``kernel`` refuses what a C extension does by itself.
+1. ``audit`` sees what Python code is about to do, and can name the path or the host, and the line.
+2. ``kernel`` refuses what C code and other programs do by themselves. It cannot report that.
+
+Each way in has a subclass of ``audit.Sandbox``:
+
+- ``runs.RunSandbox`` is for the calls that the user has written. It lets ordinary code work, with ``databases``,
+  ``listeners`` and ``logs``. The processes of the gate and of reproducers ``entry.enter`` it for good, with the
+  kernel's ``confinement``. ``fencepost.race`` applies only the first layer, and only to its actors.
+- The plugin's replays are forks of a test, so their sandbox also cuts them off from what is open already
+  (``descriptors``), and notices an attempt to use that (``tripwires``).
 
 Invariants
 ----------
-- A sandbox holds for every thread and fork of its process, and cannot be left. Who makes a call never matters, so
-  whatever Fencepost itself needs must be in the ``Permit``, or be done before.
-- A forbidden call ends the process. The code could catch an exception, and then seem to be harmless.
+- A refusal comes before the action, and counts even if the code catches the exception.
+- The kernel's layer holds for every thread and descendant, and cannot be left. So whatever Fencepost itself needs there
+  must be in the permit, or go through the ``outbox``.
+- A program that the kernel cannot confine starts only if the user has named it.
 """

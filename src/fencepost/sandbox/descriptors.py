@@ -14,7 +14,6 @@ from fcntl import F_GETFL
 
 from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor, real_fcntl
 from fencepost.base.host.files import reopen_for_reading
-from fencepost.sandbox.permit import Permit
 
 _NULL_DEVICE = posix.stat(os.devnull).st_rdev
 _STANDARD_STREAMS = (0, 1, 2)
@@ -39,18 +38,6 @@ def file_positions() -> dict[int, int]:
         with contextlib.suppress(OSError):
             positions[descriptor] = posix.lseek(descriptor, 0, os.SEEK_CUR)
     return positions
-
-
-def is_permitted(descriptor: int, permit: Permit) -> bool:
-    """Return whether a descriptor leads to a file or a server that the process would be allowed to open anew."""
-    try:
-        status = posix.fstat(descriptor)
-    except OSError:  # it is closed
-        return False
-    if not stat.S_ISSOCK(status.st_mode):
-        return permit.allows_path(path_of_descriptor(descriptor))
-    peer = _peer_of(descriptor)
-    return bool(peer) and permit.allows_address(peer)
 
 
 def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> list[Inherited]:

@@ -3,19 +3,22 @@
 Each part does nothing if the kernel lacks it, or a container forbids it. macOS has none of them.
 """
 
+import contextlib
 import ctypes
 import os
 import posix
 import signal
+import socket
 import stat
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import NoReturn
 
 from fencepost.base.host.system import IS_LINUX
 from fencepost.sandbox.permit import Permit
 
-_libc = ctypes.CDLL(None)
+_libc = ctypes.CDLL(None, use_errno=True)
 
 # See prctl(2).
 _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 22, 38
@@ -23,6 +26,7 @@ _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 22, 38
 # See landlock(7).
 _CREATE_RULESET, _ADD_RULE, _RESTRICT_SELF = 444, 445, 446
 _GET_VERSION = _PATH_BENEATH = 1
+_NET_PORT = 2
 _EXECUTE, _WRITE_FILE = 1 << 0, 1 << 1
 _REMOVE_AND_MAKE = 0b111111111 << 4
 _REFER, _TRUNCATE, _RESOLVE_UNIX = 1 << 13, 1 << 14, 1 << 16
@@ -31,6 +35,16 @@ _SCOPE_ABSTRACT_SOCKETS, _SCOPE_SIGNALS = 1 << 0, 1 << 1
 _FILE_RIGHTS_BY_VERSION = {1: _EXECUTE | _WRITE_FILE | _REMOVE_AND_MAKE, 2: _REFER, 3: _TRUNCATE, 9: _RESOLVE_UNIX}
 _NETWORK_RIGHTS_BY_VERSION = {4: _CONNECT_TCP, 10: _SEND_UDP}
 _SCOPES_BY_VERSION = {6: _SCOPE_ABSTRACT_SOCKETS | _SCOPE_SIGNALS}
+
+RENAMES_SINCE = 2
+"""The first version of Landlock refuses every rename from one directory to another."""
+PORTS_SINCE = min(_NETWORK_RIGHTS_BY_VERSION)
+COMPLETE_SINCE = max(*_FILE_RIGHTS_BY_VERSION, *_NETWORK_RIGHTS_BY_VERSION, *_SCOPES_BY_VERSION)
+"""From this version on, Landlock covers files, signals and all usual kinds of socket."""
+
+# See ip(7).
+_IP_LOCAL_PORT_RANGE = 51
+_TCP_LISTEN, _UDP_UNCONNECTED = "0A", "07"  # the states in /proc/net
 
 # See seccomp(2).
 _FILTER_MODE = 2
@@ -42,8 +56,8 @@ _IPV4_ADDRESS_SIZE, _IPV6_ADDRESS_SIZE = 16, 28
 
 _PROT_READ = 1
 
-_SEMAPHORES = "/dev/shm"  # noqa: S108 - see sem_overview(7)
-_SHARED_WITH_FORKS = ("/dev/zero", f"{_SEMAPHORES}/sem.")  # how /proc names anonymous memory and semaphores
+SHARED_MEMORY = "/dev/shm"  # noqa: S108 - see sem_overview(7)
+OWN_PROCESS = "/proc/{}/"
 
 _handlers: list[object] = []  # the C library holds no reference
 
@@ -65,8 +79,15 @@ def landlock_version() -> int:
     return max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0) if IS_LINUX else 0
 
 
-def restrict(permit: Permit) -> None:
-    """Refuse all programs, and the signals, connections and writes that the permit does not allow."""
+def restrict(paths: Iterable[str], sockets: Iterable[str], ports: Iterable[int] | None, *, may_execute: bool) -> None:
+    """Confine this thread and its descendants for good. They can then signal only each other.
+
+    Args:
+        paths: The files and directories that they may change. The Unix sockets there may be reached, too.
+        sockets: The other Unix sockets that they may reach, or their directories.
+        ports: The ports to which they may connect, on any host; None for all.
+        may_execute: Whether they may start programs.
+    """
     version = landlock_version()
     if not version:
         return
@@ -74,33 +95,70 @@ def restrict(permit: Permit) -> None:
         sum(rights for since, rights in table.items() if since <= version)
         for table in (_FILE_RIGHTS_BY_VERSION, _NETWORK_RIGHTS_BY_VERSION, _SCOPES_BY_VERSION)
     )
-    if permit.may_have_server:  # the scope also holds for the signal that a child gets when its parent dies
-        scopes &= ~_SCOPE_SIGNALS
-    attributes = struct.pack("=QQQ", files, 0 if permit.uses_ip else network, scopes)
-    ruleset = _system_call(_CREATE_RULESET, attributes, len(attributes), 0)
-    if ruleset < 0:
-        return
-    for path in (*permit.paths, os.devnull):
-        _add_rule(ruleset, path, files & ~_EXECUTE)
-    for path in permit.socket_paths:
-        _add_rule(ruleset, path, files & _RESOLVE_UNIX)
-    if permit.may_fork:
-        _add_rule(ruleset, _SEMAPHORES, files & ~_EXECUTE)
+    if may_execute:
+        files &= ~_EXECUTE
+    if ports is None:
+        network = 0
+    attributes = struct.pack("=QQQ", files, network, scopes)
+    ruleset = _require(_system_call(_CREATE_RULESET, attributes, len(attributes), 0))
+    for path in (*paths, os.devnull):
+        _add_path(ruleset, path, files & ~_EXECUTE)
+    for path in sockets:
+        _add_path(ruleset, path, files & _RESOLVE_UNIX)
+    if network and ports is not None:
+        _add_ports(ruleset, ports, network)
     _libc.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
-    _system_call(_RESTRICT_SELF, ruleset, 0)
+    _require(_system_call(_RESTRICT_SELF, ruleset, 0))
     posix.close(ruleset)
 
 
-def _add_rule(ruleset: int, path: str, rights: int) -> None:
+def _add_path(ruleset: int, path: str, rights: int) -> None:
     try:
         descriptor = posix.open(path, os.O_PATH)
-    except FileNotFoundError:
+    except OSError:  # there is nothing to allow
         return
     if not stat.S_ISDIR(posix.fstat(descriptor).st_mode):
         rights &= _WRITE_FILE | _TRUNCATE | _RESOLVE_UNIX
     if rights:
         _system_call(_ADD_RULE, ruleset, _PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
     posix.close(descriptor)
+
+
+def _add_ports(ruleset: int, ports: Iterable[int], rights: int) -> None:
+    """Each port needs a call of its own, and a run has some 28,000. So convert the other arguments only once."""
+    rule = (ctypes.c_uint64 * 2)(rights, 0)
+    arguments = (*map(ctypes.c_long, (_ADD_RULE, ruleset, _NET_PORT)), rule, ctypes.c_long(0))
+    for port in ports:
+        rule[1] = port
+        _libc.syscall(*arguments)
+
+
+def _require(result: int) -> int:
+    if result < 0:
+        raise OSError(ctypes.get_errno(), f"Landlock has failed: {os.strerror(ctypes.get_errno())}")
+    return result
+
+
+def automatic_ports() -> range:
+    """Return the ports from which Linux chooses for a socket that is bound to port 0."""
+    first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
+    return range(first, last + 1)
+
+
+def ports_of_servers() -> set[int]:
+    """Return the ports at which any process of this machine waits for connections or datagrams."""
+    ports = set()
+    for table, state in {"tcp": _TCP_LISTEN, "udp": _UDP_UNCONNECTED}.items():
+        for name in (table, f"{table}6"):
+            with contextlib.suppress(FileNotFoundError):  # IPv6 may be turned off
+                rows = (line.split(maxsplit=4) for line in read_proc(f"net/{name}").splitlines())
+                ports |= {int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == state}
+    return ports
+
+
+def choose_port_within(unbound: socket.socket, ports: range) -> None:
+    """Narrow ``automatic_ports`` for one socket. Linux can do that since before Landlock knew ports."""
+    unbound.setsockopt(socket.IPPROTO_IP, _IP_LOCAL_PORT_RANGE, struct.pack("=I", ports[-1] << 16 | ports[0]))
 
 
 def trap_connections(on_attempt: Callable[[], NoReturn]) -> None:
@@ -134,8 +192,7 @@ def trap_shared_memory(permit: Permit, on_write: Callable[[list[str]], NoReturn]
     for line in read_proc("maps").splitlines():
         addresses, permissions, *details = line.split(maxsplit=5)
         name = details[-1]
-        is_permitted = permit.allows_path(name) or (permit.may_fork and name.startswith(_SHARED_WITH_FORKS))
-        if permissions == "rw-s" and not is_permitted:
+        if permissions == "rw-s" and not permit.allows_path(name):
             start, end = (int(address, 16) for address in addresses.split("-"))
             _libc.mprotect(ctypes.c_void_p(start), ctypes.c_size_t(end - start), _PROT_READ)
             names.add(name)

@@ -1,27 +1,75 @@
-"""The exceptions to a sandbox."""
+"""What a process in a sandbox may do, and what it was about to do if it may not."""
 
+import json
 import os
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, field
+from functools import cached_property
+from typing import Self
+
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.sandbox.policy import Policy, Resource
+
+VARIABLE = "FENCEPOST_SANDBOX"
+"""Passes the permit to the processes of a run."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Permit:
-    """What a process in a sandbox may do, besides computing and reading files."""
+    """What a process may reach, besides reading files."""
 
-    paths: Sequence[str]
-    """The real paths of the files and directories that it may change."""
-    allows_address: Callable[[object], bool]
-    """Tells whether it may reach the address of a socket. For the lookup of a host, the port may be None."""
-    socket_paths: Sequence[str]
-    """The Unix sockets among those addresses, or their directories. The kernel needs to know them in advance."""
-    uses_ip: bool = False
-    """Whether any of those addresses is an IP address. If so, the kernel lets C code reach all of them."""
-    may_fork: bool = False
-    """Whether it may fork, signal its forks, and share anonymous memory and semaphores with them."""
-    may_have_server: bool = False
-    """Whether it may have started a server, which a signal must end when it exits. C code can then send any signal."""
+    directory: str
+    """The real path of its directory for temporary files."""
+    paths: tuple[str, ...] = ()
+    """The other files and directories of the run, such as those for Hypothesis's examples."""
+    servers: tuple[Endpoint, ...] = ()
+    """The servers of the run that it does not start itself."""
+    database: str = ""
+    """If it is set: the only database of PostgreSQL on those servers that belongs to the run."""
+    policy: Policy = field(default_factory=Policy)
+    has_options: bool = True
+    """Whether the user can extend the policy on a command line. A reproducer has only the environment variables."""
+
+    @cached_property
+    def real_paths(self) -> list[str]:
+        """All files and directories that it may change."""
+        return [self.directory, *map(os.path.realpath, (*self.paths, *self.policy.paths))]
+
+    @property
+    def endpoints(self) -> tuple[Endpoint, ...]:
+        return (*self.servers, *self.policy.hosts)
 
     def allows_path(self, real_path: str) -> bool:
-        prefixes = (f"{os.devnull}/", *(f"{path}/" for path in self.paths))
-        return f"{real_path}/".startswith(prefixes)
+        return f"{real_path}/".startswith(tuple(f"{path.rstrip('/')}/" for path in (os.devnull, *self.real_paths)))
+
+    def allows(self, endpoint: Endpoint) -> bool:
+        return any(each.covers(endpoint) for each in self.endpoints)
+
+    def encode(self) -> str:
+        servers, names = list(map(str, self.servers)), list(self.policy.names.values())
+        return json.dumps(asdict(self) | {"servers": servers, "policy": names})
+
+    @classmethod
+    def decode(cls, text: str) -> Self:
+        fields = json.loads(text)
+        fields["paths"] = tuple(fields["paths"])
+        fields["servers"] = tuple(map(Endpoint.parse, fields["servers"]))
+        fields["policy"] = Policy.of(*fields["policy"])
+        return cls(**fields)
+
+
+def inherited_permit() -> Permit | None:
+    """Return the permit of the run to which this process belongs, if there is one."""
+    return Permit.decode(os.environ[VARIABLE]) if VARIABLE in os.environ else None
+
+
+@dataclass(frozen=True)
+class Breach:
+    """Something that the code was about to do."""
+
+    action: str
+    """A phrase such as "writes the file /etc/motd"."""
+    resource: Resource | None = None
+    name: str = ""
+    """Together with ``resource``, the exception that would allow it, if there is one."""
+    advice: str = ""
+    """What else the user can do, if the usual advice for the resource does not apply."""

@@ -24,7 +24,7 @@ class Tripwire(Protocol):
         """Return what was done with the descriptor, if it was used."""
 
 
-def set_tripwires(descriptors: Iterable[Inherited], *, ignores_logs: bool = True) -> list[Tripwire]:
+def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
     """Replace descriptors that are detached already. To write a temporary file is no breach."""
     tripwires: list[Tripwire] = []
     for descriptor in descriptors:
@@ -36,7 +36,7 @@ def set_tripwires(descriptors: Iterable[Inherited], *, ignores_logs: bool = True
                 tripwires.append(_DatabaseTripwire(descriptor))
             elif not descriptor.is_readable or status.st_size <= MAX_COPIED_BYTES:
                 tripwire = _FileTripwire(descriptor)
-                if not descriptor.is_deleted and not (ignores_logs and descriptor.name.endswith(".log")):
+                if not descriptor.is_deleted and not descriptor.name.endswith(".log"):
                     tripwires.append(tripwire)
     return tripwires
 

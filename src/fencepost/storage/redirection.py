@@ -8,7 +8,8 @@ guard, where these variables may name real servers again. So the reproducer must
 import os
 import sys
 
-from fencepost.storage.guard.addresses import Endpoint, ServerKind
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.environment import OVERRIDES_OF_HOST, URL_VARIABLES, is_stand_in, original_endpoint
 
 UNREACHABLE_HOST = "unreachable.invalid"  # RFC 2606 reserves this domain, so the name never resolves

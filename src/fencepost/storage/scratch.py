@@ -12,17 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.base.host.files import is_noexec, preferred_scratch_parent
-from fencepost.drivers.files.data_files import SCRATCH_PREFIX
+from fencepost.drivers.files.data_files import SCRATCH_PREFIX, UNLOCKED_PREFIX
+from fencepost.sandbox.permit import inherited_permit
 from fencepost.storage.files.directory import remove_tree
 
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.
 MIN_FREE_BYTES = 512 * 2**20
 WORLD_READABLE = 0o755  # for what a server needs, since it may run as another user
-# A new directory has this prefix until it is locked, so that `sweep` does not delete it.
-_UNLOCKED_PREFIX = "new-"
-
-_in_use: set[Path] = set()
 
 
 @contextlib.contextmanager
@@ -33,23 +30,16 @@ def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
     """
     parent = _choose_parent(executable=executable)
     sweep(parent)
-    unlocked = Path(tempfile.mkdtemp(prefix=_UNLOCKED_PREFIX + SCRATCH_PREFIX, dir=parent))
-    directory = unlocked.with_name(unlocked.name.removeprefix(_UNLOCKED_PREFIX))
+    unlocked = Path(tempfile.mkdtemp(prefix=UNLOCKED_PREFIX, dir=parent))
+    directory = unlocked.with_name(SCRATCH_PREFIX + unlocked.name.removeprefix(UNLOCKED_PREFIX))
     owner = os.getpid()
     try:
         with _locked(unlocked):
             unlocked.rename(directory)
-            _in_use.add(directory)
             yield directory
     finally:
-        _in_use.discard(directory)
         if os.getpid() == owner:  # a fork that calls sys.exit gets here, too
             remove_tree(directory)
-
-
-def own_directories() -> list[Path]:
-    """Return the scratch directories of this process, and those that it has inherited in a fork."""
-    return sorted(_in_use)
 
 
 def sweep(parent: Path | None = None) -> None:
@@ -61,7 +51,8 @@ def sweep(parent: Path | None = None) -> None:
 
 
 def _choose_parent(*, executable: bool) -> Path:
-    candidates = [Path(tempfile.gettempdir()), LAST_RESORT]
+    permit = inherited_permit()
+    candidates = [Path(tempfile.gettempdir()), Path(permit.directory) if permit else LAST_RESORT]
     if preferred := preferred_scratch_parent(MIN_FREE_BYTES):
         candidates.insert(0, preferred)
     for candidate in candidates:

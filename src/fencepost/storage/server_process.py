@@ -12,7 +12,6 @@ from typing import Any, TypeVar
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import Leash
-from fencepost.storage.guard.rules import guard
 from fencepost.storage.resources import Resources
 
 ResultT = TypeVar("ResultT")
@@ -103,8 +102,7 @@ def start_on_free_port(start: Callable[[int], ResultT]) -> ResultT:
 
 
 def _free_port() -> int:
-    # Without `trusted`, the guard would take this port for a server of the code under test, and exempt it from checks.
-    with guard.trusted(), socket.create_server((LOOPBACK, 0)) as listener:
+    with socket.create_server((LOOPBACK, 0)) as listener:
         _, port = listener.getsockname()
         return int(port)
 

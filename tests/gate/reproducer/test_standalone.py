@@ -35,27 +35,26 @@ def run_without_packages(directory, lines):
 def test_imports_of_anything_but_tools_are_kept(name):
     line = f"from fencepost import {name}"
     assert standalone([line]) == [line]
-    assert standalone([f"{line}, killed"])[:2] == ["# Imported below: killed", line]
+    assert standalone([f"{line}, killed"])[-2:] == [line, "from embedded_fencepost.program.sqlite import killed"]
 
 
 def test_lines_that_are_not_python_are_kept():
     assert standalone(["not Python at all"]) == ["not Python at all"]
 
 
-def test_the_modules_follow_the_lines_that_matter():
-    start = ['"""Doc."""', "", "import os"]
-    main = ["def main():", "    killed(os.getpid)"]
-    guard = ["if __name__ == '__main__':", "    main()"]
-    lines = standalone([*start, "from fencepost import (", "    killed,", ")", *main, *guard])
-    assert lines[:6] == [*start, "# Imported below: killed", *main]
+def test_the_modules_precede_all_but_what_must_come_first():
+    start = ['"""Doc."""', "", "from __future__ import annotations"]
+    rest = ["def main():", "    killed(os.getpid)", "if __name__ == '__main__':", "    main()"]
+    lines = standalone([*start, "import os", "from fencepost import (", "    killed,", ")", *rest])
+    assert lines[:3] == start
     assert "def killed(call: Callable[[], object], number: int = 0) -> None:" in lines
-    assert lines[-4:] == ["from embedded_fencepost.program.sqlite import killed", "", *guard]
+    assert lines[-6:] == ["import os", "from embedded_fencepost.program.sqlite import killed", *rest]
 
 
 def test_hiding_passwords_changes_no_embedded_module(monkeypatch):
     monkeypatch.setattr("fencepost.base.text._secrets", {})  # those of earlier tests
     lines = standalone([f"from fencepost.program.{module} import *" for module in TOOL_MODULES])
-    lines += standalone(["from fencepost import confirm_bug"])
+    lines += standalone(["from fencepost import confirm_bug, enter_sandbox"])
     assert printable_lines(lines) == lines
 
 
@@ -75,7 +74,7 @@ def test_an_embedded_module_needs_only_its_requirement(module, tmp_path):
 
 @pytest.mark.integration
 def test_each_public_tool_can_be_embedded(tmp_path):
-    names = ", ".join([*public_tools.__all__, "confirm_bug"])
+    names = ", ".join([*public_tools.__all__, "confirm_bug", "enter_sandbox"])
     process = run_without_packages(
         tmp_path, [f"from fencepost import {names}", f"print(all(map(callable, [{names}])))"]
     )
@@ -117,7 +116,7 @@ def test_the_embedded_modules_leave_an_installed_fencepost_alone(output_of):
 def test_the_guard_does_not_take_an_embedded_module_for_the_caller(output_of):
     lines = [
         "from fencepost import before_statement",
-        "from fencepost.storage.guard.callers import calling_package",
+        "from fencepost.base.callers import calling_package",
         "before_statement(lambda: print(calling_package()), 1, print)",  # the guard also skips the code of `-c`
     ]
     assert output_of(lines) == ["None"]

@@ -33,7 +33,7 @@ def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):
 @pytest.mark.slow
 def test_a_worker_without_the_password_of_its_redis_is_told_the_remedy(tmp_path):
     port = "__import__('urllib.parse').parse.urlsplit(os.environ['REDIS_URL']).port"
-    worker = POPPING_WORKER.replace("connect()", f"redis.Redis('127.0.0.1', {port})")
+    worker = f"def worker(): redis.Redis('127.0.0.1', {port}, retry=None).lpop('jobs')\n"
     outcome = run_fencepost(tmp_path, REDIS_QUEUE + worker, "gate", "mine.py")
     assert outcome.status == 2
     assert "did not send the password" in outcome.output

@@ -1,6 +1,7 @@
 """What the tests of the guard share. They connect only to servers that they have started themselves."""
 
 import contextlib
+import os
 import socket
 import socketserver
 import ssl
@@ -11,7 +12,11 @@ from pathlib import Path
 
 import trustme
 
+from fencepost.sandbox.permit import Permit
+from fencepost.sandbox.policy import Policy
+from fencepost.storage.guard import installed
 from tests.cli.helpers import gate
+from tests.sandbox.support import sandbox_in_this_process
 
 NOTES = """
 from pathlib import Path
@@ -29,6 +34,14 @@ REDIS_DELETE = b"*2\r\n$3\r\nDEL\r\n$4\r\njobs\r\n"
 EXIT_VALID = 0
 EXIT_INVALID = 1
 EXIT_UNKNOWN = 2
+
+
+@contextlib.contextmanager
+def guarded(*allowed_hosts: str) -> Iterator[None]:
+    """Install the guard in this process, in a sandbox to which the servers that it has opened earlier do not belong."""
+    sandbox = sandbox_in_this_process(Permit(directory=os.devnull, policy=Policy.of(allowed_hosts)))
+    with sandbox.watching(), installed(sandbox):
+        yield
 
 
 @contextlib.contextmanager

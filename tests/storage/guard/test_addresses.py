@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 from psycopg.conninfo import conninfo_to_dict
 
 from fencepost.base.errors import ConfigError
-from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 
 pytestmark = pytest.mark.unit
 

@@ -1,6 +1,7 @@
 """The guard takes effect within ``installed``, and leaves nothing behind."""
 
 import asyncio
+import contextlib
 import importlib
 import os
 import socket
@@ -21,11 +22,12 @@ from fencepost.base import text
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.imports import when_imported
-from fencepost.storage.guard import environment, installed
-from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
-from fencepost.storage.guard.policy import ALLOW_HOSTS, Policy
+from fencepost.gate.runner.sandbox_host import SandboxHost
+from fencepost.sandbox.policy import Policy
+from fencepost.storage.guard import environment
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
-from tests.storage.guard.support import REDIS_DELETE, listener
+from tests.storage.guard.support import REDIS_DELETE, guarded, listener
 
 pytestmark = [pytest.mark.unit, pytest.mark.essential]
 
@@ -48,6 +50,12 @@ def process_state():
     return attributes, list(sys.meta_path), list(apsw.connection_hooks), dict(os.environ)
 
 
+@pytest.fixture
+def run_environment():
+    with contextlib.closing(SandboxHost(Policy(), [])) as host:
+        yield os.environ | host.environment
+
+
 def send_delete(port):
     with socket.socket() as connection:
         connection.connect(("127.0.0.1", port))
@@ -59,7 +67,7 @@ def test_every_patch_and_variable_is_restored(tmp_path, monkeypatch):
         monkeypatch.setenv("REDIS_URL", f"redis://127.0.0.1:{port}")
         monkeypatch.setenv("PGHOSTADDR", "127.0.0.1")
         before = process_state()
-        with installed(Policy()):
+        with guarded():
             guard.use(ServerURL.parse(f"postgresql://me@127.0.0.1:{port}/jobs"), owns_server=True)
             environment.hide_other_servers([ServerKind.POSTGRES], tmp_path / "scratch.db", guard.policy)
             assert "PGHOSTADDR" not in os.environ
@@ -100,7 +108,7 @@ def test_the_passwords_in_the_environment_are_masked_outside_of_urls(monkeypatch
 
 def test_connections_are_refused_only_within_the_context():
     with listener() as (port, received):
-        with installed(Policy(block_network=True)), pytest.raises(ConfigError, match="blocked a connection"):
+        with guarded(), pytest.raises(ConfigError, match="stops code that connects to"):
             send_delete(port)
         send_delete(port)
         while not received:  # the listener drops connections that it has not accepted when it stops
@@ -110,52 +118,37 @@ def test_connections_are_refused_only_within_the_context():
 
 def test_a_later_installation_does_not_inherit_the_storage():
     with listener() as (port, _):
-        with installed(Policy()):
+        with guarded():
             guard.use(ServerURL.parse(f"redis://127.0.0.1:{port}"), owns_server=True)
             guard.begin_import()
             send_delete(port)
         assert not guard.has_storage
-        with installed(Policy()), pytest.raises(ConfigError, match="refused a connection to Redis"):
+        with guarded(), pytest.raises(ConfigError, match="stops code that connects to"):
             send_delete(port)
-
-
-def test_the_policy_comes_from_the_argument_and_is_passed_to_new_processes(monkeypatch):
-    with listener() as (port, _):
-        monkeypatch.setenv(ALLOW_HOSTS, f"127.0.0.1:{port}")
-        with installed(Policy()), pytest.raises(ConfigError, match="refused a connection to Redis"):
-            send_delete(port)
-
-        monkeypatch.delenv(ALLOW_HOSTS)
-        policy = Policy(allowed=(Endpoint("127.0.0.1", port),), block_network=True)
-        with installed(policy):
-            send_delete(port)
-            assert Policy.from_environment() == policy
 
 
 @pytest.mark.integration
-def test_a_permanent_installation_outlasts_garbage_collection_and_atexit_handlers():
+def test_a_permanent_installation_outlasts_garbage_collection_and_atexit_handlers(run_environment):
     program = """
 import atexit, gc, socket
 from fencepost.storage.guard import install_permanently
-from fencepost.storage.guard.policy import Policy
 
-install_permanently(Policy())
+install_permanently()
 gc.collect()
 atexit.register(lambda: socket.create_connection(("127.0.0.1", {port})).sendall({packet!r}))
 """
     with listener() as (port, received):
         command = [sys.executable, "-c", program.format(port=port, packet=REDIS_DELETE)]
-        process = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
-    assert "refused a connection to Redis" in process.stderr
+        process = subprocess.run(command, capture_output=True, text=True, check=False, env=run_environment)  # noqa: S603
+    assert "the sandbox stops code that connects to" in process.stderr
     assert received == []
 
 
-def test_an_audit_event_during_interpreter_shutdown_is_ignored():
+def test_an_audit_event_during_interpreter_shutdown_is_ignored(run_environment):
     # Python clears the globals of the modules that are still alive, last imported first.
     program = """
 import sys, types
 from fencepost.storage.guard import install_permanently
-from fencepost.storage.guard.policy import Policy
 
 class Late:
     def __del__(self, audit=sys.audit):
@@ -163,10 +156,11 @@ class Late:
 
 sys.modules["earlier"] = types.ModuleType("earlier")
 sys.modules["earlier"].late = Late()
-install_permanently(Policy())
+install_permanently()
 sys.keep_alive = list(sys.modules.values())
 """
-    process = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)  # noqa: S603
+    command = [sys.executable, "-c", program]
+    process = subprocess.run(command, capture_output=True, text=True, check=False, env=run_environment)  # noqa: S603
     assert (process.returncode, process.stderr) == (0, "")
 
 

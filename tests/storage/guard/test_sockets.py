@@ -1,5 +1,6 @@
 """Connections through Python's sockets. Each test listens on a port of its own, and sees what arrives there."""
 
+import re
 import struct
 import subprocess
 import sys
@@ -76,8 +77,17 @@ def test_a_database_is_refused_before_its_first_packet(kind, tls, code, tmp_path
         run = check(tmp_path, f"{imports}\nPORT = {port}\n{code}\n{NOTES_IN_FILES}", "-k", "answers")
     assert run.returncode == EXIT_UNKNOWN
     assert received == []
-    assert f": refused a connection to {kind} at " in run.stdout
-    assert f":{port}, which Fencepost does not own" in run.stdout
+    is_known_driver = code.startswith(("redis", "pymysql", "asyncio.run(redis"))
+    reason = f"refused a connection to {kind} at" if is_known_driver else "the sandbox stops code that connects to"
+    assert re.search(rf": {reason} \S+:{port}\b.* --allow-host \S+:{port}\b", run.stdout)
+
+
+def test_an_allowed_server_is_recognized_by_its_handshake(tmp_path):
+    with listener(tls=True) as (port, _):
+        text = f"import socket, ssl\nPORT = {port}\n{TLS}.wrap_socket({CONNECT}).sendall({REDIS_DELETE!r})\n"
+        check(tmp_path, text + NOTES_IN_FILES, "-k", "answers", "--allow-host", f"127.0.0.1:{port}")
+    (warning,) = written(tmp_path)["warnings"]
+    assert warning == f"--allow-host permits Redis at 127.0.0.1:{port}, but its data is neither reset nor checked"
 
 
 def test_an_allowed_mysql_server_gives_unknown(tmp_path):
@@ -123,30 +133,17 @@ def test_a_worker_is_guarded_too(tmp_path):
         run = check(tmp_path, f"{text}def worker(): {TLS}.wrap_socket({CONNECT}).sendall({REDIS_DELETE!r})\n")
     assert run.returncode == EXIT_UNKNOWN
     assert received == []
-    assert "mine.py:4: refused" in run.stdout
+    assert "mine.py:4: the sandbox stops code that connects to" in run.stdout
 
 
 @pytest.mark.slow
-def test_an_outgoing_connection_is_reported_once(tmp_path):
-    with listener() as (port, received):
-        run = check(tmp_path, SHOP.format(port=port).replace("charge(", "_charge("), "-k", "answers", "-n2")
-    (warning,) = written(tmp_path)["warnings"]
-    assert run.returncode == EXIT_VALID
-    assert received
-    assert run.stdout.count(warning) == 1
-    assert warning.startswith(f"mine.py:4: the code under test connects to 127.0.0.1:{port}")
-    assert "EFFECTS" in warning
-    assert "--block-network" in (tmp_path / "fencepost-results" / "summary.md").read_text()
-
-
-@pytest.mark.slow
-def test_outgoing_connections_can_be_blocked_or_allowed(tmp_path):
+def test_an_outgoing_connection_is_refused_unless_it_is_allowed(tmp_path):
     with listener() as (port, received):
         text = SHOP.format(port=port).replace("charge(", "_charge(")
-        run = check(tmp_path, text, "-k", "answers", "--block-network")
+        run = check(tmp_path, text, "-k", "answers")
         assert run.returncode == EXIT_UNKNOWN
         assert received == []
-        assert f"mine.py:4: blocked a connection to 127.0.0.1:{port}" in run.stdout
+        assert f"mine.py:4: the sandbox stops code that connects to 127.0.0.1:{port}" in run.stdout
         (tmp_path / "pyproject.toml").write_text(
             f"[tool.fencepost]\nblock-network = true\nallow-host = '127.0.0.1:{port}'"
         )

@@ -12,10 +12,9 @@ import pytest
 import sqlalchemy
 
 from fencepost.base.private import UnsupportedRelease, blaming_release
-from fencepost.storage import guard
-from fencepost.storage.guard.policy import Policy
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.replay.effects import report_effects
+from tests.storage.guard.support import guarded
 from tests.web.replays import in_replay
 
 RENAME_JSON_SERIALIZER = """
@@ -155,7 +154,7 @@ def test_mocks_and_fakes_may_lack_what_is_patched(monkeypatch):
 
 def test_the_guard_refuses_a_driver_that_it_cannot_patch(monkeypatch):
     monkeypatch.delattr("asyncpg.connect_utils._connect_addr")
-    with pytest.raises(UnsupportedRelease, match=f"asyncpg {version('asyncpg')} has no"), guard.installed(Policy()):
+    with pytest.raises(UnsupportedRelease, match=f"asyncpg {version('asyncpg')} has no"), guarded():
         pass
 
 

@@ -13,10 +13,8 @@ from io import FileIO
 from pathlib import Path
 
 from fencepost.base.host.descriptors import DELETED, F_OFD_SETLK, path_of_descriptor
-from fencepost.base.host.system import IS_LINUX
+from fencepost.base.host.system import IS_LINUX, SCRATCH_PARENT
 
-_RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
-_SHORT_TEMPORARY_DIRECTORY = "/tmp"  # noqa: S108 - only for new files with random names
 # A `struct flock` of Linux for a write lock. The zeros in the rest of its 32 bytes select the whole file.
 _WHOLE_FILE_WRITE_LOCK = struct.pack("hh28x", fcntl.F_WRLCK, os.SEEK_SET)
 _COPY_CHUNK_BYTES = 2**20
@@ -25,14 +23,9 @@ _C_LIBRARY = ctypes.CDLL(None)
 
 
 def preferred_scratch_parent(min_free_bytes: int) -> Path | None:
-    """Return a better place for temporary directories than ``TMPDIR``, if there is one.
-
-    On Linux, that is in memory. On macOS, ``TMPDIR`` is so long that the path of a Unix socket may not fit.
-    """
-    if not IS_LINUX:
-        return Path(_SHORT_TEMPORARY_DIRECTORY)
-    if os.access(_RAM_DISK, os.W_OK) and shutil.disk_usage(_RAM_DISK).free > min_free_bytes:
-        return _RAM_DISK
+    """Return ``SCRATCH_PARENT`` if it can be used."""
+    if not IS_LINUX or (os.access(SCRATCH_PARENT, os.W_OK) and shutil.disk_usage(SCRATCH_PARENT).free > min_free_bytes):
+        return Path(SCRATCH_PARENT)
     return None
 
 
@@ -48,7 +41,7 @@ def create_nameless_file() -> int:
         if descriptor < 0:
             raise OSError("cannot create a file in memory")
         return descriptor
-    path = f"{os.environ.get('TMPDIR') or _SHORT_TEMPORARY_DIRECTORY}/fencepost-{posix.urandom(8).hex()}"
+    path = f"{os.environ.get('TMPDIR') or SCRATCH_PARENT}/fencepost-{posix.urandom(8).hex()}"
     descriptor = posix.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
     posix.unlink(path)
     return descriptor

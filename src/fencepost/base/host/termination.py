@@ -28,16 +28,23 @@ def exit_on_termination() -> None:
 
 def kill_with_descendants(pid: int) -> None:
     """Kill a child that has not been reaped."""
-    parents = _parents()  # read first, because a killed process has no descendants
-    pending = [pid]
-    while pending:
-        member = pending.pop()
-        pending += [child for child, parent in parents.items() if parent == member]
+    # A killed process has no descendants, and a running one may fork. So stop them all before any is killed.
+    stopped: set[int] = set()
+    found = {pid}
+    while found:
+        _signal_each(found, signal.SIGSTOP)
+        stopped |= found
+        found = {child for child, parent in parents_by_process().items() if parent in stopped} - stopped
+    _signal_each(stopped, signal.SIGKILL)
+
+
+def _signal_each(pids: set[int], number: signal.Signals) -> None:
+    for pid in pids:
         with contextlib.suppress(ProcessLookupError):
-            os.kill(member, signal.SIGKILL)
+            os.kill(pid, number)
 
 
-def _parents() -> dict[int, int]:
+def parents_by_process() -> dict[int, int]:
     """Return the parent of each process."""
     if not IS_LINUX:
         rows = subprocess.check_output(["/bin/ps", "-A", "-o", "pid=,ppid="]).splitlines()

@@ -1,9 +1,11 @@
 """Audit hooks that can be removed, and stand-ins for builtins."""
 
 import functools
+import os
 import sys
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from types import FrameType
 from typing import Any, TypeVar, cast
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
@@ -20,6 +22,17 @@ def like_builtin(replacement: FunctionT) -> FunctionT:
 
 
 @contextmanager
+def with_capabilities_of(original: Callable[..., Any], replacement: Callable[..., Any]) -> Iterator[None]:
+    """List a replacement in the ``os.supports_*`` sets that list the original: ``shutil`` and others look there."""
+    with ExitStack() as stack:
+        for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+            if original in functions:
+                functions.add(replacement)
+                stack.callback(functions.discard, replacement)
+        yield
+
+
+@contextmanager
 def audit_hook(hook: AuditHook, events: Collection[str]) -> Iterator[None]:
     """Call ``hook(event, arguments)`` for these audit events within the context."""
     hooks = _hooks_by_event()
@@ -32,6 +45,14 @@ def audit_hook(hook: AuditHook, events: Collection[str]) -> Iterator[None]:
             remaining = list(hooks[event])
             remaining.remove(hook)
             hooks[event] = remaining
+
+
+def audited_frame() -> FrameType | None:
+    """Within a hook of ``audit_hook``: return the frame whose call has raised the event."""
+    frame: FrameType | None = sys._getframe(1)  # noqa: SLF001 - documented
+    while frame and frame.f_globals is not globals():
+        frame = frame.f_back
+    return frame and frame.f_back
 
 
 @functools.cache

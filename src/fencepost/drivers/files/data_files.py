@@ -6,6 +6,8 @@ DATABASE_NAME = "queue.db"
 """The last component of the path that ``open`` receives. A target may also make it a directory or a prefix."""
 SCRATCH_PREFIX = "fencepost-check-"
 """The prefix of Fencepost's own directories. Fencepost deletes any directory with it that is not locked."""
+UNLOCKED_PREFIX = f"new-{SCRATCH_PREFIX}"
+"""A new directory has this prefix until it is locked."""
 
 
 def is_data_file(path: str, directories: tuple[str, ...]) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from fencepost.base.call_sites import raising_stack
+from fencepost.base.callers import raising_line
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import shorten
 from fencepost.gate.engine.calling import raise_if_mistake
@@ -20,7 +21,6 @@ from fencepost.gate.target.functions import CloseStyle
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import OpenFailed
 from fencepost.gate.violations.violation import OpenOnly, Violation
-from fencepost.storage.guard.callers import raising_line
 from fencepost.storage.interception.failpoints import Failpoint, on_failpoint
 
 FIRST_CLIENT = 0

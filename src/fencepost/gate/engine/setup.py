@@ -11,6 +11,7 @@ from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
 
+from fencepost.base.callers import raising_line_if_known
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, shorten
 from fencepost.gate.engine.activity import ActivityMonitor
@@ -19,7 +20,6 @@ from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.target.functions import CheckFunction
 from fencepost.gate.target.setup import CompletedSetup, declared_setup, takes_address
 from fencepost.gate.target.target import Target
-from fencepost.storage.guard.callers import raising_line_if_known
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.scratch import scratch_directory
 from fencepost.storage.time.clock import START

@@ -7,7 +7,7 @@ from pathlib import Path
 from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.settings import RunSettings
-from fencepost.storage.guard.policy import Policy
+from fencepost.sandbox.policy import Policy
 
 
 @dataclass(frozen=True, kw_only=True)

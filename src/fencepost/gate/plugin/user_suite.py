@@ -4,7 +4,7 @@ import atexit
 import os
 import sys
 import warnings
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
@@ -23,14 +23,11 @@ from fencepost.gate.report.verdict import passes
 from fencepost.gate.results import Check, Status, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.settings import RunSettings
-from fencepost.storage.guard.policy import Policy
+from fencepost.sandbox.policy import Policy
 
 
-def make_test(
-    file: Path, seed: int | None, effort: float, allow_hosts: Iterable[str], *, block_network: bool
-) -> Callable[..., None]:
+def make_test(file: Path, seed: int | None, effort: float, policy: Policy) -> Callable[..., None]:
     """Load the file in a runner, and return a test function that is parametrized with its checks."""
-    policy = Policy.of(allow_hosts, block_network=block_network)
     acceptance = Acceptance()
     context = RunnerContext(policy=policy, on_notice=_show_notice)
     with changed_environment({"PYTHONPATH": _import_path_of_tests(file)}):

@@ -15,6 +15,17 @@ def parse(lines: Iterable[str]) -> ast.Module:
     return ast.parse("\n".join(lines))
 
 
+def preamble_length(module: ast.Module) -> int:
+    """Return how many lines must stay at the top of a program: its docstring, and its imports from ``__future__``."""
+    length = 0
+    for index, statement in enumerate(module.body):
+        is_docstring = index == 0 and ast.get_docstring(module) is not None
+        if not is_docstring and not (isinstance(statement, ast.ImportFrom) and statement.module == "__future__"):
+            break
+        length = statement.end_lineno or 0
+    return length
+
+
 def unparse(statements: Iterable[ast.AST]) -> list[str]:
     return [line for statement in statements for line in ast.unparse(statement).split("\n")]
 

@@ -1,4 +1,7 @@
-"""Makes a reproducer say whether it has shown its bug, by running its steps within ``fencepost.confirm_bug``."""
+"""Makes a reproducer say whether it has shown its bug, and keeps it from doing harm.
+
+Its steps run within ``fencepost.confirm_bug``, and it begins with ``fencepost.enter_sandbox``.
+"""
 
 import ast
 import re
@@ -8,11 +11,14 @@ from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.gate.reproducer.dependencies import Import, is_main_guard
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import EXPECTED, Ending, Expectation, Printed, Thrown
-from fencepost.gate.reproducer.lines import indented, parse
+from fencepost.gate.reproducer.lines import indented, paragraphs, parse, preamble_length
+from fencepost.sandbox.policy import Policy
 
 TOOL = "confirm_bug"
+SANDBOX_TOOL = "enter_sandbox"
 SERVER_TOOL = "temporary_server"
 COMMENT = "# Exit with status 1 if the outcomes are those of the bug."
+SANDBOX_COMMENT = "# Keep the code from real files and servers."
 VALUE_WIDTH = 80
 
 
@@ -52,6 +58,23 @@ def with_temporary_server(code: Sequence[str], draft: Draft) -> list[str]:
     server = f"{SERVER_TOOL}({draft.timed_server!r})"
     lines = [re.sub(f"['\"]{re.escape(draft.url)}['\"]", server, line) for line in code]
     return _with_import(lines, _leading_imports(parse(lines).body), SERVER_TOOL)
+
+
+def in_sandbox(code: Sequence[str], urls: Sequence[str], policy: Policy, imports: Sequence[str] = ()) -> list[str]:
+    """Let a program enter the sandbox before its first import.
+
+    ``urls`` are the expressions for its servers, and ``imports`` the lines that those need.
+    """
+    try:
+        module = parse(code)
+    except (SyntaxError, ValueError):
+        return list(code)
+    if not module.body:  # it only describes the finding
+        return list(code)
+    arguments = [*urls, *(f"{resource.parameter}={names!r}" for resource, names in policy.names.items() if names)]
+    entry = [f"from fencepost import {SANDBOX_TOOL}", "", SANDBOX_COMMENT, f"{SANDBOX_TOOL}({', '.join(arguments)})"]
+    start = preamble_length(module)
+    return paragraphs(code[:start], imports, entry, code[start:])
 
 
 def _leading_imports(statements: Sequence[ast.stmt]) -> list[Import]:

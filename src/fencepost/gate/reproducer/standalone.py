@@ -1,9 +1,10 @@
 """Turns a short reproducer into a standalone one, which runs where Fencepost is not installed.
 
 A standalone reproducer embeds the text of each module of Fencepost that it imports, directly or not. It writes those
-modules to a temporary directory, which it deletes when it exits, and imports them from there. So tracebacks show their
-lines in every version of Python, and child processes can import them, too. The copy has its own package name, because
-the real Fencepost may be in the same process: the guard is there while the reproducer of a worker is confirmed.
+modules to a temporary directory, and imports them from there. So tracebacks show their lines in every version of
+Python, and child processes can import them, too. The modules come first, since the sandbox must precede the imports of
+the program. The copy has its own package name, because the real Fencepost may be in the same process: the guard is
+there while the reproducer of a worker is confirmed.
 
 No ``__init__.py`` is embedded, since that of ``fencepost`` imports much that no tool needs. The directories of the copy
 are namespace packages.
@@ -18,29 +19,28 @@ from pathlib import Path
 from fencepost.base.call_sites import EMBEDDED_PACKAGE
 from fencepost.base.host import IMPORT_ROOT
 from fencepost.gate.reproducer import public_tools, self_check
-from fencepost.gate.reproducer.dependencies import is_main_guard
 from fencepost.gate.reproducer.imports import sorted_imports
-from fencepost.gate.reproducer.lines import parse
+from fencepost.gate.reproducer.lines import paragraphs, parse, preamble_length
 
 TOOLS_PACKAGE = "fencepost.program"
-SELF_CHECK_MODULE = "fencepost.gate.runner.confirm_bug"
+FRAME_MODULES = {name: f"fencepost.gate.runner.{name}" for name in (self_check.TOOL, self_check.SANDBOX_TOOL)}
+"""The tools around the steps, which need more than the package of the others may import."""
 
 # These match lines, and not syntax, because a reproducer passes code to another interpreter as a string.
 _IMPORT_OF_TOOL = re.compile(
-    rf"^(?P<start> *from )(?P<module>{re.escape(TOOLS_PACKAGE)}\.\w+|{re.escape(SELF_CHECK_MODULE)})", re.MULTILINE
+    rf"^(?P<start> *from )(?P<module>{re.escape(TOOLS_PACKAGE)}\.\w+|{'|'.join(FRAME_MODULES.values())})", re.MULTILINE
 )
 _IMPORT_OF_FENCEPOST = re.compile(r"^(?P<start> *from )(?P<module>fencepost\.[\w.]+)", re.MULTILINE)
 
 _EMBEDDING = """\
-# The modules below are copied from Fencepost, to inject the fault and check the outcome. You need not read them.
+# The program is at the end of this file. The modules before it are copied from Fencepost, to inject the fault, to check
+# the outcome, and to keep the program from real files and servers. You need not read them.
 def unpack_{package}(sources):
-    import atexit, importlib.util, os, pathlib, shutil, sys, tempfile
+    import importlib.util, os, pathlib, sys, tempfile
 
     if importlib.util.find_spec("{package}"):  # the parent process has unpacked the modules
         return
-    directory = tempfile.mkdtemp()
-    owner = os.getpid()  # a fork inherits the exit handler
-    atexit.register(lambda: os.getpid() == owner and shutil.rmtree(directory, ignore_errors=True))
+    directory = tempfile.tempdir = tempfile.mkdtemp(prefix="reproducer-")  # the program's files stay here, too
     for name, source in sources.items():
         path = pathlib.Path(directory, "{package}", name)
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -53,34 +53,29 @@ def unpack_{package}(sources):
 unpack_{package}({{
 {entries}
 }})
-"""
+
+# The program begins here."""
 
 
 def standalone(lines: Sequence[str]) -> list[str]:
     """Return the reproducer with the modules of its tools embedded.
 
-    The modules and the imports of the tools follow ``main``, so that the program still starts with the lines that
-    matter. Lines that import no tool are returned as they are, even if they are not Python.
+    Lines that import no tool are returned as they are, even if they are not Python.
     """
     try:
-        statements = parse(lines).body
+        module = parse(lines)
     except (SyntaxError, ValueError):
         return list(lines)
-    imports = [each for each in statements if isinstance(each, ast.ImportFrom) and _tools_in(each)]
+    imports = [each for each in module.body if isinstance(each, ast.ImportFrom) and _tools_in(each)]
     if not imports:
         return list(lines)
 
-    # A program without a main guard uses its tools right after their imports.
-    position = statements[-1].lineno - 1 if is_main_guard(statements[-1]) else imports[-1].end_lineno
-    before = "\n".join(_without_tools(lines[:position], imports))
-    after = "\n".join([*_direct_imports(imports), "", *lines[position:]])
-    modules = embedded_modules(match["module"] for match in _IMPORT_OF_TOOL.finditer(f"{before}\n{after}"))
-    parts = [
-        _IMPORT_OF_TOOL.sub(_import_from_copy, before),
-        _EMBEDDING.format(package=EMBEDDED_PACKAGE, entries="\n\n".join(map(_entry, modules))),
-        _IMPORT_OF_TOOL.sub(_import_from_copy, after),
-    ]
-    return "\n".join(parts).split("\n")
+    start = preamble_length(module)
+    program = "\n".join(_with_direct_imports(lines, imports)[start:])
+    modules = embedded_modules(match["module"] for match in _IMPORT_OF_TOOL.finditer(program))
+    embedding = _EMBEDDING.format(package=EMBEDDED_PACKAGE, entries="\n\n".join(map(_entry, modules)))
+    rest = "\n".join([embedding, _IMPORT_OF_TOOL.sub(_import_from_copy, program)])
+    return paragraphs(lines[:start], rest.split("\n"))
 
 
 def embedded_modules(tool_modules: Iterable[str]) -> list[str]:
@@ -101,32 +96,22 @@ def _tools_in(statement: ast.ImportFrom) -> dict[ast.alias, str]:
     for alias in statement.names:
         if statement.module == "fencepost" and alias.name in public_tools.__all__:
             tools[alias] = getattr(public_tools, alias.name).__module__
-        elif statement.module == "fencepost" and alias.name == self_check.TOOL:
-            tools[alias] = SELF_CHECK_MODULE
+        elif statement.module == "fencepost" and alias.name in FRAME_MODULES:
+            tools[alias] = FRAME_MODULES[alias.name]
         elif statement.module and statement.module.startswith(f"{TOOLS_PACKAGE}."):
             tools[alias] = statement.module
     return tools
 
 
-def _without_tools(lines: Sequence[str], imports: Sequence[ast.ImportFrom]) -> list[str]:
-    """Return the lines with a comment in place of the tools in each import. Any other name is still imported."""
+def _with_direct_imports(lines: Sequence[str], imports: Sequence[ast.ImportFrom]) -> list[str]:
+    """Import each tool from its module, and not from ``fencepost`` itself. Any other name stays as it is."""
     result = list(lines)
     for statement in reversed(imports):  # from the end, so that the line numbers of the others stay valid
         tools = _tools_in(statement)
-        replacement = [f"# Imported below: {', '.join(map(ast.unparse, tools))}"]
-        if others := [alias for alias in statement.names if alias not in tools]:
-            replacement.append(ast.unparse(ast.ImportFrom(statement.module, others, level=0)))
-        result[statement.lineno - 1 : statement.end_lineno] = replacement
+        result[statement.lineno - 1 : statement.end_lineno] = sorted_imports(
+            ast.ImportFrom(tools.get(alias, statement.module), [alias], level=0) for alias in statement.names
+        )
     return result
-
-
-def _direct_imports(imports: Iterable[ast.ImportFrom]) -> list[str]:
-    """Return the lines that import each tool from its module, and not from ``fencepost`` itself."""
-    return sorted_imports(
-        ast.ImportFrom(module, [alias], level=0)
-        for statement in imports
-        for alias, module in _tools_in(statement).items()
-    )
 
 
 def _import_from_copy(match: re.Match[str]) -> str:

@@ -17,15 +17,15 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host import fork_safe_environment, require_supported_platform
 from fencepost.base.host.orphans import family_environment
 from fencepost.base.host.process_trees import signal_process_group
-from fencepost.base.notices import Inbox, Notice, Topic
-from fencepost.base.text import one_line
+from fencepost.base.notices import Notice, Topic
 from fencepost.gate.report import messages
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
 from fencepost.gate.runner.import_path import python_path
 from fencepost.gate.runner.protocol import LoadFailure, Message, MessageT, Ready
+from fencepost.gate.runner.sandbox_host import SandboxHost, hints_at_sandbox
 from fencepost.gate.settings import RunSettings
-from fencepost.storage.guard.policy import Policy
+from fencepost.sandbox.policy import Policy
 
 POLL_INTERVAL_S = 0.1  # how soon a notice, or a request to stop, is acted on while a check runs
 CLEANUP_TIMEOUT_S = 30  # enough to stop database servers and remove their files on a busy machine
@@ -36,7 +36,7 @@ CRASH_OUTPUT_BYTES = 10_000  # the end of a crashed runner's output, where its t
 class RunnerContext:
     """How runners fit into the command that starts them. All runners of a command can share one context."""
 
-    policy: Policy = field(default_factory=Policy.of)
+    policy: Policy = field(default_factory=Policy)
     on_notice: Callable[[Notice], object] = messages.print_notice
     """Receives warnings and internal errors as they arrive, in the thread that waits for the runner."""
     capture_output: bool = False
@@ -60,7 +60,10 @@ class Runner:
     def __init__(self, path: Path, settings: RunSettings | None = None, context: RunnerContext | None = None) -> None:
         require_supported_platform()
         self._context = context or RunnerContext()
-        self._inbox = Inbox()
+        settings = settings or RunSettings()
+        locations = (settings.database, settings.examples, settings.hypothesis_directory or "")
+        self._host = SandboxHost(self._context.policy, locations)
+        self._inbox = self._host.inbox
         self._captured_output = tempfile.TemporaryFile()  # noqa: SIM115 - closed by ``close``
         self.process = self._start_process(path)
         self._requests = cast(IO[str], self.process.stdin)
@@ -68,7 +71,7 @@ class Runner:
 
         # ``_exit_reason`` is the error to report if the process exits without a response.
         self._exit_reason = ConfigError(messages.import_exits(path))
-        ready = self._request(settings or RunSettings(), Ready)
+        ready = self._request(settings, Ready)
         self._exit_reason = ConfigError(messages.RUNNER_ENDED)
         self.checks = ready.checks
         self.extra_checks = ready.extra_checks
@@ -91,6 +94,7 @@ class Runner:
             result = self._request(check, Result)
         except ConfigError as error:
             return Result.from_config_error(error)
+        self._hint_at_sandbox(result.message)
         return replace(result, unseen_drivers=self._inbox.texts(Topic.UNSEEN_DRIVER))
 
     def close(self) -> None:
@@ -99,7 +103,7 @@ class Runner:
             return
         self._stop_process()
         self._forward_notices()
-        self._inbox.close()
+        self._host.close()
         with self._captured_output:
             if self.process.returncode:  # a runner that can still report a problem exits with 0
                 crash = messages.runner_crashed(self.process.returncode, self._end_of_output())
@@ -114,8 +118,7 @@ class Runner:
             **os.environ,
             **family_environment(),
             **fork_safe_environment(),
-            **self._inbox.environment,
-            **self._context.policy.environment,
+            **self._host.environment,
             "PYTHONPATH": python_path(),
             "PYTHONHASHSEED": "0",  # a seed can only reproduce a run if sets iterate in the same order
         }
@@ -160,9 +163,8 @@ class Runner:
     def _receive(self) -> Message:
         """Wait for the next response. Raise ``ConfigError`` if there is none, or if it cannot be trusted."""
         line = self._read_line()
-        if refused_connections := self._inbox.texts(Topic.REFUSED):
-            # Report the refused connection instead of the response: any other problem is probably a consequence.
-            self._exit_reason = ConfigError(one_line(refused_connections[0]))
+        if self._host.refusal:
+            self._exit_reason = self._host.refusal
         elif line is not None:
             response = protocol.decode(line)
             if not isinstance(response, LoadFailure):
@@ -171,7 +173,7 @@ class Runner:
         raise self._exit_reason
 
     def _read_line(self) -> str | None:
-        """Wait for the next line. Return None if the process exits, a connection is refused, or the run is stopping."""
+        """Wait for the next line. Return None if the process exits, anything is refused, or the run is stopping."""
         while not self._context.stopping.is_set():
             # End of file is not enough to detect an exit: a daemon that the target started may hold the pipe
             # open. The process is polled before the pipe, so that a response sent just before the exit is not missed.
@@ -180,17 +182,21 @@ class Runner:
             self._forward_notices()
             if readable:
                 return self._responses.readline() or None
-            if has_exited or self._inbox.texts(Topic.REFUSED):
+            if has_exited or self._host.refusal:
                 break
         return None
 
     def _error_for(self, refusal: LoadFailure) -> ConfigError:
+        self._hint_at_sandbox(refusal.message)
         reproducer = list(refusal.reproducer)
         if drivers := self._inbox.texts(Topic.UNSEEN_DRIVER):
             reproducer.append(f"# {messages.unseen_drivers(drivers)}")
         return ConfigError(refusal.message, reproducer)
 
+    def _hint_at_sandbox(self, problem: str) -> None:
+        for notice in hints_at_sandbox(problem):
+            self._context.on_notice(notice)
+
     def _forward_notices(self) -> None:
-        for notice in self._inbox.receive():
-            if notice.is_for_user:
-                self._context.on_notice(notice)
+        for notice in self._host.receive():
+            self._context.on_notice(notice)

@@ -16,16 +16,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from fencepost.base.host.termination import exit_on_termination, kill_with_descendants
+from fencepost.base.notices import first_refusal
 from fencepost.base.patching.attributes import patch_permanently
 from fencepost.base.text import without_secrets
 from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Ending, Expectation, Outcome, Printed, Thrown
 from fencepost.gate.runner.outcome_log import Recorder, RecorderSettings, Repr, finish, on_uncaught_error
+from fencepost.program.refusals import EXIT_UNKNOWN, exit_if_refused
 
 HANG_S = 10  # longer than drivers wait for a lock
 POLL_S = 0.05
 EXIT_SHOWN = 1
 EXIT_NOT_SHOWN = 0
-EXIT_UNKNOWN = 2
 
 
 @contextlib.contextmanager
@@ -53,6 +54,7 @@ def confirm_bug(
         raw: Whether to compare the values as they are, and not in the normal form of a check file without a model.
         correct: The correct values that differ from the wrong one only in times or ids.
     """
+    exit_if_refused()  # during the imports
     outcomes: list[Outcome] = [Printed(label, value) for label, value in prints]
     outcomes += [Thrown(label, tuple(names)) for label, *names in raises]
     ending = Ending.FINISHES
@@ -111,6 +113,7 @@ def _judge(pid: int, recording: RecorderSettings, expectation: Expectation) -> i
     finally:
         if not has_exited:
             kill_with_descendants(pid)  # the fork leads no group, so that Ctrl-C reaches it
+    exit_if_refused()
     outcomes, has_finished = recording.read()
     ending = Ending.HANGS
     if has_finished:
@@ -135,9 +138,9 @@ def _judge(pid: int, recording: RecorderSettings, expectation: Expectation) -> i
 
 
 def _wait(pid: int, recording: RecorderSettings, expectation: Expectation) -> bool:
-    """Return True once the process has exited, or False once the step that is expected to hang has done so."""
+    """Return True once the process has exited, or False after a refusal, or once the last step hangs as expected."""
     deadline = math.inf
-    while time.monotonic() < deadline:
+    while time.monotonic() < deadline and not first_refusal():
         if _has_exited(pid):
             return True
         time.sleep(POLL_S)

@@ -18,7 +18,7 @@ from fencepost.gate.report.endings import describe_error
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
-from fencepost.gate.reproducer.self_check import with_self_check, with_temporary_server
+from fencepost.gate.reproducer.self_check import in_sandbox, with_self_check, with_temporary_server
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import CheckReport
@@ -29,6 +29,7 @@ from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
 from fencepost.program.skipped_time import SERVER_CLOCK_VARIABLE
 from fencepost.storage.base import ServerStorage
+from fencepost.storage.guard.rules import guard
 
 MAX_SLEEP_S = 10  # a reproducer that sleeps longer, such as until a lease expires, is not run
 RUN_TIMEOUT_S = 30  # enough for slow imports, and for a few calls that wait for a lock until their driver gives up
@@ -144,8 +145,11 @@ class _ConfirmationJob(ChildJob[_Verdict]):
 
     def run(self, workspace: Workspace) -> _Verdict:
         code = printable_lines(formatted(self.draft.lines))  # the user gets it without passwords, so run it that way
-        self_checking = formatted(with_self_check(code, self.draft))
-        with_server = formatted(with_temporary_server(self_checking, self.draft)) if self.draft.timed_server else []
+        checked = with_self_check(code, self.draft)
+        self_checking = formatted(in_sandbox(checked, [repr(self.draft.url)] if self.draft.url else [], guard.policy))
+        with_server = []
+        if self.draft.timed_server:
+            with_server = formatted(in_sandbox(with_temporary_server(checked, self.draft), [], guard.policy))
         return replace(self._confirm(code, workspace), self_checking=self_checking, with_server=with_server)
 
     def _confirm(self, code: Sequence[str], workspace: Workspace) -> _Verdict:

@@ -24,7 +24,7 @@ def install() -> Recorder:
     """Guard this interpreter, and record its outcomes until it exits."""
     recording = RecorderSettings(**json.loads(os.environ[VARIABLE]))
     recorder = Recorder(recording)
-    guard.install_in_worker([(recording.storage_url, recording.owns_server)] if recording.storage_url else [])
+    guard.install_permanently([(recording.storage_url, recording.owns_server)] if recording.storage_url else [])
     if recording.storage_url and not recording.owns_server:
         _confine_to_borrowed_database(ServerURL.parse(recording.storage_url))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the runner ignores it, and a new process inherits that

@@ -36,7 +36,6 @@ from fencepost.gate.workers.target import WorkerTarget
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.storage import guard
 from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.guard.policy import Policy
 
 STDIN = 0
 
@@ -76,7 +75,7 @@ def _prepare_process() -> None:
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
     allow_usual_open_files()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the client gets Ctrl-C too, and then closes the connection
-    guard.install_permanently(Policy.from_environment())
+    guard.install_permanently()
 
 
 def _raise_when_closed(descriptor: int) -> None:
@@ -142,5 +141,3 @@ def _clean_up(cleanup: contextlib.ExitStack) -> None:
         cleanup.close()
     except Exception as error:  # noqa: BLE001 - a server may have gone, for example
         notices.post_internal_error(error, "while cleaning up")
-    with contextlib.suppress(KeyError, OSError):  # the client removes the file too, but may have been killed
-        os.unlink(os.environ[notices.VARIABLE])

@@ -13,9 +13,9 @@ from pathlib import Path
 from symtable import symtable
 from types import CodeType, ModuleType
 
+from fencepost.base.callers import raising_line_if_known
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.syntax import is_type_checking, module_level, names_read
-from fencepost.storage.guard.callers import raising_line_if_known
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.registry import BOTH_SERVERS, FILES, POSTGRES, REDIS, STORAGE_TYPES, StorageType, storages_named
 
@@ -83,7 +83,7 @@ class Source:
 
         unconditional = _storages_matching(statement for statement in self.tree.body if isinstance(statement, Import))
         # With --allow-host, the second driver may be meant for a server of the user's.
-        if self.is_worker and unconditional[:2] == [REDIS, POSTGRES] and not guard.policy.allowed:
+        if self.is_worker and unconditional[:2] == [REDIS, POSTGRES] and not guard.policy.hosts:
             return BOTH_SERVERS
         if unconditional:
             return unconditional[:1]

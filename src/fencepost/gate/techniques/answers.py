@@ -14,6 +14,8 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.violations.problems import BaselineChanged
 from fencepost.gate.violations.violation import Clause, Force, Listing, Violation
+from fencepost.sandbox import entry
+from fencepost.sandbox.outbox import Outbox
 
 PART = "all"
 SAVED_SUFFIX = ".answers.txt"
@@ -50,7 +52,7 @@ def compare_or_keep(context: CheckContext, earlier_forms: Callable[[], list[list
     context.output = list(map(redact, context.output))  # an argument may be a secret, too
     saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
     if context.settings.keep:
-        saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
+        Outbox(entry.enter().permit.directory).send(str(saved), ("\n".join(context.output) + "\n").encode())
     elif saved.is_file():
         _compare(saved, context.output, earlier_forms())
 

@@ -79,7 +79,7 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
     enqueued. With ``standby``, the process therefore stops after the import, until the deployment sends SIGCONT.
     """
     with abort_worker_on_error():
-        guard.install_in_worker(settings.servers)
+        guard.install_permanently(settings.servers)
         import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
         instruments = Instruments()
         hold_until_exit(_sqlite_follows_clock(instruments))
@@ -99,7 +99,7 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
 def guard_reproducer(settings: BootstrapSettings) -> None:
     """Keep a process of a reproducer away from the user's servers, and let it import the user's modules."""
     with abort_worker_on_error():
-        guard.install_in_worker(settings.servers)
+        guard.install_permanently(settings.servers)
     sys.path.extend(settings.import_path)
 
 

@@ -18,6 +18,7 @@ from fencepost.findings.formatting import formatted
 from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.fault_writer import Tool
+from fencepost.gate.reproducer.self_check import in_sandbox
 from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
@@ -44,6 +45,7 @@ from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events, worker_script
 from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.environment import URL_VARIABLES
+from fencepost.storage.guard.rules import guard
 
 TEMPLATE = """\
 {import_signal}from pathlib import Path
@@ -155,8 +157,9 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
         drivers=", ".join(driver.__name__ for driver in drivers),
         package=f", package={settings.package!r}" if settings.package else "",
     )
+    urls, imports = (["*sys.argv[1:]"], ["import sys"]) if evidence.servers else ([], [])
     draft = Draft(
-        lines=tuple(code.split("\n")),
+        lines=tuple(in_sandbox(code.split("\n"), urls, guard.policy, imports)),
         obstacle=_obstacle(evidence, traits),
         server_instructions=_instructions(evidence.servers, advances_clock=advances_clock),
         has_fault=evidence.is_staged,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from fencepost.base.patching.attributes import patched
-from fencepost.base.patching.builtins import audit_hook, like_builtin
+from fencepost.base.patching.builtins import audit_hook, like_builtin, with_capabilities_of
 from fencepost.drivers.files.calls import FileVerb
 from fencepost.drivers.files.events import ENTRY_EVENTS, file_events
 from fencepost.drivers.files.patch import ignoring_files
@@ -71,7 +71,7 @@ class FileTimeInterceptor(Interceptor):
                 real_stat = getattr(os, name)
                 stat = self._with_virtual_times(real_stat)
                 stack.enter_context(patched(os, name, stat))
-                stack.enter_context(_with_capabilities_of(real_stat, stat))
+                stack.enter_context(with_capabilities_of(real_stat, stat))
             stack.enter_context(audit_hook(self._on_audit_event, _RELEVANT_AUDIT_EVENTS))
             stack.enter_context(self._clock.before_advance(self._stamp_changed_files))
             yield
@@ -144,14 +144,3 @@ def _with_times(result: os.stat_result, time_ns: int) -> os.stat_result:
         fields[name] = time_ns / 1e9
         fields[f"{name}_ns"] = time_ns
     return os.stat_result(items, fields)
-
-
-@contextlib.contextmanager
-def _with_capabilities_of(real_stat: StatFunction, stat: StatFunction) -> Iterator[None]:
-    """List ``stat`` in the ``os.supports_*`` sets that list ``real_stat``: ``shutil`` and others look it up there."""
-    with contextlib.ExitStack() as stack:
-        for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
-            if real_stat in functions:
-                functions.add(stat)
-                stack.callback(functions.discard, stat)
-        yield

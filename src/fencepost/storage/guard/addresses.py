@@ -1,18 +1,16 @@
-"""Network endpoints, and the URLs of database servers."""
+"""The URLs of database servers."""
 
 import re
-import socket
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
-from functools import cache
 from typing import Self
 from urllib.parse import quote, unquote
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret, redact
-
-MAX_PORT = 65535
+from fencepost.drivers.postgres import Destination, libpq_destination
+from fencepost.sandbox.endpoints import POSTGRES_PORT, Endpoint, bracketed, ways_to_postgres
 
 
 class ServerKind(StrEnum):
@@ -23,7 +21,7 @@ class ServerKind(StrEnum):
     REDIS = "Redis"
 
 
-DEFAULT_PORTS = {ServerKind.POSTGRES: 5432, ServerKind.MYSQL: 3306, ServerKind.REDIS: 6379}
+DEFAULT_PORTS = {ServerKind.POSTGRES: POSTGRES_PORT, ServerKind.MYSQL: 3306, ServerKind.REDIS: 6379}
 _SCHEMES = {
     "postgres": ServerKind.POSTGRES,
     "postgresql": ServerKind.POSTGRES,
@@ -44,74 +42,7 @@ _URL = re.compile(
     (?:\?(?P<query>.*))?""",
     re.VERBOSE | re.IGNORECASE,
 )
-_HOST_AND_PORT = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^\s:\[\]]*))(?::(?P<port>\d{0,5}))?")
-_IPV6_WITHOUT_BRACKETS = re.compile(r"[\da-f]*(:[\da-f]*){2,}")
 _OPTIONAL_PORT = re.compile(r"[0-9]{0,5}")
-
-# The guard's own lookups must not be guarded, so keep the function as it is before the guard patches it.
-_resolve = socket.getaddrinfo
-
-
-@dataclass(frozen=True)
-class Endpoint:
-    """A host and a port, or the path of a Unix socket."""
-
-    host: str
-    port: int | None = None
-
-    def __str__(self) -> str:
-        if self.port is None:
-            return self.host
-        return f"{_bracketed(self.host)}:{self.port}"
-
-    @classmethod
-    def parse(cls, text: str) -> Self:
-        """Read ``HOST``, ``HOST:PORT``, ``[IPV6]:PORT`` or a path, or raise ``ValueError``."""
-        if text.startswith("/") or _IPV6_WITHOUT_BRACKETS.fullmatch(text):
-            return cls(text)
-        found = _HOST_AND_PORT.fullmatch(text)
-        if not found or int(found["port"] or 0) > MAX_PORT:
-            raise ValueError(f"expected HOST, or HOST:PORT with a port of at most {MAX_PORT}")
-        port = int(found["port"]) if found["port"] else None
-        return cls(found["ipv6"] or found["name"], port)
-
-    @classmethod
-    def of_postgres(cls, host: str, port: int) -> Self:
-        """Return where libpq connects. A host that begins with a slash is the directory of a Unix socket."""
-        if host.startswith("/"):
-            return cls(f"{host.rstrip('/')}/.s.PGSQL.{port}")
-        return cls(host, port)
-
-    @property
-    def is_unix(self) -> bool:
-        """Whether this is the path of a Unix socket, or of a directory of them."""
-        return self.host.startswith("/")
-
-    def covers(self, other: "Endpoint") -> bool:
-        """Return whether ``other`` is this endpoint, perhaps under another name, or a part of it.
-
-        An endpoint without a port covers all ports of its host, and a directory covers all sockets in it.
-        """
-        if self.is_unix or other.is_unix:
-            return f"{other.host}/".startswith(f"{self.host.rstrip('/')}/")
-        if self.port not in (None, other.port):
-            return False
-        return self.host == other.host or not _addresses(self.host).isdisjoint(_addresses(other.host))
-
-
-@cache
-def _addresses(host: str) -> frozenset[object]:
-    """Return the name of a host and all of its IP addresses."""
-    try:
-        found = _resolve(host, None, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
-        found = []
-    addresses = [socket_address[0] for *_, socket_address in found]
-    return frozenset([host.lower(), *addresses])
-
-
-def _bracketed(host: str) -> str:
-    return f"[{host}]" if ":" in host else host
 
 
 @dataclass(frozen=True, repr=False)
@@ -139,7 +70,8 @@ class ServerURL:
         found = _URL.fullmatch(text.strip())
         if not found:
             raise ConfigError(
-                "invalid URL; expected postgresql://USER:PASSWORD@HOST:PORT or redis://HOST:PORT,"
+                "invalid URL; expected postgresql://USER:"  # in one line, it would be masked in a standalone reproducer
+                "PASSWORD@HOST:PORT or redis://HOST:PORT,"
                 " with any special characters in the password percent-encoded"
             )
         scheme = found["scheme"].lower()
@@ -165,6 +97,19 @@ class ServerURL:
         port = self.port or DEFAULT_PORTS[self.kind]
         return Endpoint.of_postgres(host, port) if self.kind is ServerKind.POSTGRES else Endpoint(host, port)
 
+    def possible_endpoints(self) -> list[Endpoint]:
+        """Return all that a driver may try. libpq takes what the URL leaves out from the environment."""
+        if self.kind is not ServerKind.POSTGRES:
+            return [self.endpoint]
+        given = {"host": self.host, "port": str(self.port or ""), **self.parameters}
+        alone = Destination("", "", **{name: given.get(name, "") for name in ("host", "hostaddr", "port", "service")})
+        completed = libpq_destination(given)
+        # Fencepost may unset the variables that override a host, and the reproducer of a worker unsets them all.
+        destinations = [completed._replace(hostaddr=alone.hostaddr, service=alone.service), alone]
+        if not self.host:
+            destinations.append(completed)
+        return list(dict.fromkeys(endpoint for each in destinations for endpoint in ways_to_postgres(each)))
+
     @property
     def text(self) -> str:
         """The URL in its most conventional form, with the password."""
@@ -178,7 +123,7 @@ class ServerURL:
             if self.port:
                 parameters["port"] = str(self.port)
         else:
-            address = str(Endpoint(self.host, self.port)) if self.port else _bracketed(self.host)
+            address = str(Endpoint(self.host, self.port)) if self.port else bracketed(self.host)
 
         url = f"{scheme}://{self._login}{address}"
         if self.database or parameters:

@@ -4,14 +4,14 @@ import contextlib
 import functools
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from itertools import zip_longest
 from typing import Any
 
 from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination, Detour, intercept_connects
-from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
+from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
+from fencepost.storage.guard.addresses import DEFAULT_PORTS, ServerKind
 from fencepost.storage.guard.rules import guard
 
 _MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socket")
@@ -40,7 +40,7 @@ def _check_postgres(destination: Destination) -> Detour | None:
         return None
     database = destination.database
     password = None
-    endpoints = [guard.behind_proxy(endpoint) for endpoint in _postgres_endpoints(destination)]
+    endpoints = [guard.behind_proxy(endpoint) for endpoint in postgres_endpoints(destination)]
     if storage := guard.redirection(endpoints[0], database):
         endpoints = [storage.endpoint]
         database = storage.database
@@ -51,22 +51,6 @@ def _check_postgres(destination: Destination) -> Detour | None:
     if proxy is None or proxy.port is None:
         return None
     return Detour(proxy.host, proxy.port, database, password)
-
-
-def _postgres_endpoints(destination: Destination) -> Iterator[Endpoint]:
-    """Yield each of the alternative servers that a destination names."""
-    if destination.socket_path:
-        yield Endpoint(destination.socket_path)
-        return
-    if destination.service:  # the service file may name any server, so use the name of the service as the host
-        yield Endpoint(destination.service)
-        return
-    ports = destination.port.split(",")
-    pairs = zip_longest(destination.hostaddr.split(","), destination.host.split(","))
-    for index, (address, host) in enumerate(pairs):
-        port = ports[min(index, len(ports) - 1)].strip()  # a single port applies to all hosts
-        number = int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES]
-        yield Endpoint.of_postgres(address or host or "localhost", number)
 
 
 def _check_mysql(driver: str, host: str | None, port: int | str | None, unix_socket: str | None) -> None:

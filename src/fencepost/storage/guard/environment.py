@@ -17,8 +17,9 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import fork_safe_environment
 from fencepost.base.text import add_secret, add_secret_variables
-from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind, ServerURL
-from fencepost.storage.guard.policy import ALLOW_HOSTS, BLOCK_NETWORK, SANDBOXED, Policy
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.sandbox.policy import Policy
+from fencepost.storage.guard.addresses import DEFAULT_PORTS, ServerKind, ServerURL
 
 URL_VARIABLES = {ServerKind.POSTGRES: "DATABASE_URL", ServerKind.REDIS: "REDIS_URL"}
 OVERRIDES_OF_HOST = ("PGHOSTADDR", "PGSERVICE")
@@ -50,7 +51,7 @@ def restored() -> Iterator[None]:
 
 
 def _managed_variables() -> dict[str, str]:
-    names = (*URL_VARIABLES.values(), ALLOW_HOSTS, BLOCK_NETWORK, SANDBOXED)
+    names = URL_VARIABLES.values()
     prefixes = ("PG", _REPLACED_PREFIX)
     return {name: value for name, value in os.environ.items() if name in names or name.startswith(prefixes)}
 

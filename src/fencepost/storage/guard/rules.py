@@ -1,25 +1,26 @@
-"""Decide whether a connection of the code under test is allowed, reported or refused.
+"""Decide whether a connection of the code under test to a database is allowed, reported or refused.
 
-A *listener* is a server that the code under test runs in its own process. An *unseen driver* is a database driver
-whose statements Fencepost cannot intercept, so that it cannot inject faults between them.
+An *unseen driver* is a database driver whose statements Fencepost cannot intercept, so that it cannot inject faults
+between them.
 """
 
 import contextlib
 import shlex
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NoReturn
 
-from fencepost.base.errors import ConfigError
+from fencepost.base.callers import calling_line
 from fencepost.base.notices import Topic, post
 from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
-from fencepost.drivers.files.data_files import SCRATCH_PREFIX
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.sandbox.entry import refuse
+from fencepost.sandbox.policy import Policy, Resource
+from fencepost.sandbox.runs import RunSandbox
 from fencepost.storage.guard import environment
-from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
-from fencepost.storage.guard.callers import calling_line
-from fencepost.storage.guard.policy import Policy
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 
 _STORAGE_OPTIONS = {ServerKind.POSTGRES: "postgresql", ServerKind.REDIS: "redis"}
 """The value of ``STORAGE`` with which a check file asks for each kind of server."""
@@ -32,14 +33,11 @@ ProxyStarter = Callable[[ServerURL], Endpoint]
 class _Installation:
     """Everything that the guard learns while it is installed."""
 
-    policy: Policy
+    sandbox: RunSandbox
     storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     import_storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     owns_server: dict[ServerKind, bool] = field(default_factory=dict)
-    listeners: set[Endpoint] = field(default_factory=set)
     servers_by_proxy: dict[Endpoint, Endpoint] = field(default_factory=dict)
-    names_by_address: dict[str, str] = field(default_factory=dict)
-    layers: contextlib.ExitStack | None = None
 
 
 class _ThreadState(threading.local):
@@ -63,14 +61,9 @@ class Guard:
         self._start_proxy: ProxyStarter | None = None
         self._thread = _ThreadState()
 
-    def enforcing(self, policy: Policy) -> contextlib.AbstractContextManager[None]:
-        """Apply a policy within the context, starting without a storage. This patches no driver and no socket."""
-        return patched(self, "_installation", _Installation(policy))
-
-    def keep_alive(self, layers: contextlib.ExitStack) -> None:
-        """Keep a reference to the patches. Otherwise the garbage collector would undo them."""
-        if self._installation:
-            self._installation.layers = layers
+    def enforcing(self, sandbox: RunSandbox) -> contextlib.AbstractContextManager[None]:
+        """Decide for this sandbox within the context, starting without a storage. This patches no driver or socket."""
+        return patched(self, "_installation", _Installation(sandbox))
 
     @property
     def is_installed(self) -> bool:
@@ -84,8 +77,8 @@ class Guard:
 
     @property
     def policy(self) -> Policy:
-        """What the user has allowed or forbidden."""
-        return self._installation.policy if self._installation else Policy()
+        """What the user has allowed."""
+        return self._installation.sandbox.permit.policy if self._installation else Policy()
 
     @property
     def has_storage(self) -> bool:
@@ -158,32 +151,6 @@ class Guard:
         """
         return self._installation.servers_by_proxy.get(endpoint, endpoint) if self._installation else endpoint
 
-    def add_listener(self, endpoint: Endpoint) -> None:
-        """Allow connections to a server that the code under test started itself."""
-        if self._installation:
-            self._installation.listeners.add(endpoint)
-
-    def remove_listener(self, endpoint: Endpoint) -> None:
-        """Undo ``add_listener``, if it was called for this endpoint."""
-        if self._installation:
-            self._installation.listeners.discard(endpoint)
-
-    def is_listener(self, endpoint: Endpoint) -> bool:
-        """Return whether the code under test started a server at this endpoint."""
-        if not self._installation:
-            return False
-        listeners = tuple(self._installation.listeners)  # a copy, since another thread may be adding one
-        return any(listener.covers(endpoint) for listener in listeners)
-
-    def remember_name(self, name: str, addresses: Iterable[str]) -> None:
-        """Record the IP addresses that a host name resolved to, because messages and ``--allow-host`` use the name."""
-        if self._installation:
-            self._installation.names_by_address.update(dict.fromkeys(addresses, name))
-
-    def name_of(self, host: str) -> str:
-        """Return the name that resolved to an IP address, or else the host itself."""
-        return self._installation.names_by_address.get(host, host) if self._installation else host
-
     def redirection(self, endpoint: Endpoint, database: str) -> ServerURL | None:
         """Return the current storage if a connection is aimed at the import's storage instead; otherwise None.
 
@@ -198,10 +165,6 @@ class Guard:
     def is_storage(self, endpoint: Endpoint, kind: ServerKind | None = None) -> bool:
         """Return whether this endpoint leads to the server of a storage, or to that of the import."""
         return any(storage.endpoint.covers(endpoint) for storage in self._storages(kind))
-
-    def is_own_or_allowed(self, endpoint: Endpoint) -> bool:
-        """Return whether this is the storage, a server of the code under test, or one that the user has allowed."""
-        return self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint)
 
     def check_database(
         self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str | None = None
@@ -221,20 +184,6 @@ class Guard:
         if unseen_driver and not (is_ours and self._in_setup):
             post(Topic.UNSEEN_DRIVER, unseen_driver)
 
-    def check_other(self, endpoint: Endpoint, *, report: bool = True) -> None:
-        """Report a connection to something that is not a database; with ``--block-network``, raise ``ConfigError``."""
-        if not self.is_watching or self.is_own_or_allowed(endpoint):
-            return
-        remedy = f"stub the calling function by listing it in EFFECTS, or pass {_allow_option(endpoint)}"
-        if self.policy.block_network:
-            self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network); {remedy}")
-        if report and not self.policy.is_sandboxed:  # the sandbox is about to stop it
-            post(
-                Topic.WARNING,
-                f"{calling_line()}: the code under test connects to {endpoint}, possibly thousands of times per run;"
-                f" {remedy} to allow the connection or --block-network to refuse it",
-            )
-
     def refuse_database(
         self, kind: ServerKind | None, endpoint: Endpoint, database: str | None = None, *, can_be_allowed: bool = True
     ) -> NoReturn:
@@ -246,12 +195,7 @@ class Guard:
         remedy = self._how_to_reach_storage(kind)
         if can_be_allowed:
             remedy += f", or pass {_allow_option(endpoint)} to use that server anyway"
-        self.refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own; {remedy}")
-
-    def refuse(self, message: str) -> NoReturn:
-        """End the run with this message, and raise it as a ``ConfigError``."""
-        post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
-        raise ConfigError(message)
+        refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own; {remedy}")
 
     def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
         if kind is ServerKind.MYSQL:
@@ -278,13 +222,13 @@ class Guard:
         )
 
     def _is_local(self, endpoint: Endpoint) -> bool:
-        """Return whether the endpoint is a listener, or a Unix socket in a scratch directory."""
-        is_in_scratch_directory = endpoint.is_unix and f"/{SCRATCH_PREFIX}" in endpoint.host
-        return is_in_scratch_directory or self.is_listener(endpoint)
+        """Return whether the code under test has started this server itself."""
+        installation = self._installation
+        return installation is not None and not self.is_storage(endpoint) and installation.sandbox.owns(endpoint)
 
 
 def _allow_option(endpoint: Endpoint) -> str:
-    return f"--allow-host {shlex.quote(str(endpoint))}"
+    return f"{Resource.HOST.option} {shlex.quote(str(endpoint))}"
 
 
 guard = Guard()

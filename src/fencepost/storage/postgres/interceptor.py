@@ -28,8 +28,9 @@ from fencepost.postgres_proxy.routing import ProcessProxies
 from fencepost.postgres_proxy.session import ProxySession
 from fencepost.program.moments import PYTHON_DRIVER_WAITS
 from fencepost.program.turns import COMMIT
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.schedules.actor import current_actor
-from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce_for, defer

@@ -9,9 +9,10 @@ import weakref
 from itertools import pairwise
 from typing import NoReturn
 
+from fencepost.base.callers import calling_line
 from fencepost.drivers.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
+from fencepost.sandbox.entry import refuse
 from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.guard.callers import calling_line
 from fencepost.storage.guard.rules import guard
 
 # MIGRATE makes the server itself write to any database, and RESET returns the connection to database 0.
@@ -67,7 +68,7 @@ class Confinement:
         guard.refuse_database(self._url.kind, self._url.endpoint, database, can_be_allowed=False)
 
     def _refuse_command(self, description: str) -> NoReturn:
-        guard.refuse(
+        refuse(
             f"{calling_line()}: refused {description}, which can reach a database of Redis at {self._url.endpoint} that"
             " Fencepost does not own; run without --database to get a temporary server, where all commands are allowed"
         )

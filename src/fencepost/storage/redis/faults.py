@@ -4,8 +4,8 @@ import socket
 from collections.abc import Callable
 from functools import partial
 
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
-from fencepost.storage.guard.addresses import Endpoint
 from fencepost.storage.redis.interceptor import RedisInterceptor
 
 Disconnect = Callable[[Endpoint], bool]

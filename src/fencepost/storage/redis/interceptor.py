@@ -15,7 +15,8 @@ from fencepost.base.patching.attributes import patched
 from fencepost.drivers.redis import Packet, discard_result, intercept_packets, send_all
 from fencepost.drivers.resp import RedisCommand, data_commands
 from fencepost.findings.traces import Command
-from fencepost.storage.guard.addresses import Endpoint, ServerKind
+from fencepost.sandbox.endpoints import Endpoint
+from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce, report_blocked

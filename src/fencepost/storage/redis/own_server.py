@@ -6,12 +6,12 @@ import signal
 import socket
 from pathlib import Path
 
+from fencepost.base.callers import calling_line
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret
 from fencepost.drivers.resp import split_commands
+from fencepost.sandbox.entry import refuse
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
-from fencepost.storage.guard.callers import calling_line
-from fencepost.storage.guard.rules import guard
 from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.resources import Resources
 from fencepost.storage.server_process import LOOPBACK, ServerProcess, connect_when_ready, start_on_free_port
@@ -98,7 +98,7 @@ class OwnRedisServer:
         if self._password.encode() in packet:
             self._clients.add(client)
         elif split_commands(packet)[0]:
-            guard.refuse(f"{calling_line()}: {MISSING_PASSWORD}")
+            refuse(f"{calling_line()}: {MISSING_PASSWORD}")
 
     def _start(self, port: int) -> None:
         self._port = port

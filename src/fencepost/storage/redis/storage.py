@@ -12,10 +12,11 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
 from fencepost.drivers.resp import RedisCommand
 from fencepost.program import network as reproducer_tools
+from fencepost.sandbox.endpoints import Endpoint
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
 from fencepost.storage.files.backend import file_backend
-from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.instruments import Instruments

@@ -1,19 +1,24 @@
 """The sandbox of a replay. In front of it, ``files`` redirects most writes to a private copy."""
 
+import _posixsubprocess
 import _socket
 import _sqlite3
+import contextlib
 import functools
 import os
+import posix
 import socket
 import sqlite3
+import sys
 import tempfile
-from typing import Any
+from typing import Any, NoReturn
 
-from fencepost.base.heap import patch_all_modules
+from fencepost.base.heap import instances_of, patch_all_modules
 from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination, intercept_connects
-from fencepost.sandbox.audit import Sandbox
+from fencepost.sandbox import kernel
+from fencepost.sandbox.audit import Handlers, Sandbox, full_path, open_by_full_path, real_path
 from fencepost.sandbox.descriptors import address_text
 from fencepost.sandbox.permit import Permit
 from fencepost.web.adapters.orms.base import Address
@@ -23,28 +28,95 @@ from fencepost.web.replay.machine import answer_without_programs
 
 
 class ReplaySandbox(Sandbox):
-    """A sandbox in which only ``scratch`` can be written, and only the copy at ``address`` can be reached."""
+    """A sandbox in which only ``scratch`` can be written, and only the copy at ``address`` can be reached.
+
+    It is stricter than that of a run, since the user has not made these calls, and the process is a fork of a test that
+    has real files and connections open. Once created, it stays in force for this process and its forks. Create it
+    before the process has other threads.
+    """
 
     def __init__(self, address: Address, scratch: str, link: ExaminerLink) -> None:
+        super().__init__(Permit(directory=scratch), lambda breach: link.block(breach.action))
+        self.allows_forks = False
         self._address = address
+        self._block = link.block
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
+        sys.dont_write_bytecode = True
         on_import = functools.partial(patched_on_import, report=link.reject_release)
         hold_until_exit(intercept_connects(self._check_postgres, on_import))
-        permit = Permit(
-            paths=[scratch], allows_address=lambda each: each == address.socket_path, socket_paths=[address.host]
+        self._guard_open_sqlite_connections()
+        if os.open is posix.open:
+            patch_permanently(os, "open", open_by_full_path)
+        # `multiprocessing` starts a process without an audit event.
+        patch_permanently(_posixsubprocess, "fork_exec", lambda *_: self._block("starts a process"))
+        kernel.trap_shared_memory(
+            self.permit, lambda names: self._block(f"writes to shared memory, such as {', '.join(names)}")
         )
-        super().__init__(permit, link.block)
+        kernel.trap_connections(lambda: self._block("connects to the network through a library written in C"))
+        kernel.restrict([scratch], sockets=[address.host], ports=(), may_execute=False)
+        hold_until_exit(self.watching())
         # Each call reads the whole heap, so make only one.
         patch_all_modules(self._guard_for_sqlite() | answer_own_name() | answer_without_programs())
+
+    def handlers(self) -> Handlers:
+        return {
+            **super().handlers(),
+            **dict.fromkeys(["fcntl.flock", "fcntl.lockf"], self._on_lock),
+            **dict.fromkeys(["socket.gethostbyname", "socket.gethostbyaddr"], self._on_lookup),
+            "os.fork": self._on_fork,
+            "os.forkpty": lambda: self._block("starts a process"),
+            "os.killpg": lambda *_: self._block("sends a signal to another process"),
+            "os.system": self.on_program,
+            "socket.getaddrinfo": lambda *address: self.on_send(None, address),
+            "socket.getnameinfo": lambda address: self._on_lookup(address_text(address)),
+        }
+
+    def on_send(self, _sender: object, address: object) -> None:
+        if address not in (None, self._address.socket_path):
+            self._block(f"connects to {address_text(address)}")
+
+    def on_bind(self, _unbound: Any, address: object) -> None:
+        if isinstance(address, str) and address:
+            self.check_file(real_path(address.replace("\0", "@")))
+
+    def check_program(self, program: str) -> None:
+        self._block(f"starts the program {program.partition(' ')[0]}")  # the rest of a command may hold a secret
+
+    def _on_lock(self, descriptor: int, *_: object) -> None:
+        self.check_file(full_path(descriptor), "locks")
+
+    def _on_lookup(self, host: object) -> None:
+        self._block(f"looks up the host {address_text(host)}")
+
+    def _on_fork(self) -> None:
+        if not self.allows_forks:
+            self._block("starts a process")
+
+    def _guard_open_sqlite_connections(self) -> None:
+        """Even a reader would lock the real database, and see other rows than those of the copy."""
+
+        def refuse(*_: object) -> NoReturn:
+            self._block("uses an SQLite connection that was already open")
+
+        for connection in instances_of(_sqlite3.Connection):
+            with contextlib.suppress(sqlite3.ProgrammingError):  # it is closed, or belongs to another thread
+                connection.set_authorizer(refuse)
 
     def _guard_for_sqlite(self) -> dict[object, object]:
         """Return the replacement of ``connect``. A database in memory is allowed, but it could attach a real one."""
         connect = _sqlite3.connect
 
+        def authorize(action: int, database: str | None, *_: object) -> int:
+            if action == sqlite3.SQLITE_ATTACH:  # `ATTACH` and `VACUUM INTO` have no audit event
+                if database is None:  # SQLite passes only a literal
+                    self._block("attaches an SQLite database whose path Fencepost cannot see")
+                self.check_database(database)
+            return sqlite3.SQLITE_OK
+
         @functools.wraps(connect)
         def guarded(*arguments: Any, **options: Any) -> sqlite3.Connection:
             connection: sqlite3.Connection = connect(*arguments, **options)
-            self.guard_attachments(connection)
+            connection.set_authorizer(authorize)
             return connection
 
         return {connect: guarded}

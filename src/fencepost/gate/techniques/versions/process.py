@@ -30,7 +30,6 @@ from fencepost.model.base import Call, Ticket
 from fencepost.program.versions import package_environment
 from fencepost.storage.base import ServerStorage
 from fencepost.storage.guard import install_permanently
-from fencepost.storage.guard.policy import Policy
 
 _ONLY_CLIENT = 0
 """Each process has a single handle, whichever client the process stands for."""
@@ -158,7 +157,7 @@ def main() -> None:
 
 
 def _serve(check_file: Path, pipe: Connection) -> None:
-    install_permanently(Policy.from_environment())
+    install_permanently()
     source = Source(check_file)
     with prepared_environment(source, database=pipe.recv()) as environment:
         target = load_target(source, environment)

@@ -12,7 +12,7 @@ from fencepost.base.call_sites import EMBEDDED_PACKAGE, INSTALLED_PACKAGES, curr
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
 
-_FENCEPOST = str(Path(__file__).parents[2]) + os.sep
+_FENCEPOST = str(Path(__file__).parents[1]) + os.sep
 _TRANSPORTS = {"anyio", "eventlet", "gevent", "trio"}
 """Libraries that connect on behalf of others, as the standard library does."""
 

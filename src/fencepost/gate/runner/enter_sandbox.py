@@ -1,0 +1,53 @@
+"""``enter_sandbox``, with which a reproducer begins. A standalone reproducer embeds this module."""
+
+import atexit
+import os
+import sys
+import tempfile
+
+from fencepost.base import notices
+from fencepost.base.errors import ConfigError
+from fencepost.program.refusals import EXIT_UNKNOWN, exit_if_refused
+from fencepost.sandbox import entry
+from fencepost.sandbox.permit import Permit, inherited_permit
+from fencepost.sandbox.policy import Names, Policy
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
+
+
+def enter_sandbox(*urls: str, allow_hosts: Names = (), allow_paths: Names = (), allow_programs: Names = ()) -> None:
+    """Keep the rest of a reproducer, and what it starts, from all but a new temporary directory and these servers.
+
+    If the code tries to reach anything else, the program says so and exits with 2. Fencepost writes the call.
+
+    Args:
+        urls: The PostgreSQL or Redis servers of the reproducer.
+        allow_hosts: Other servers to which the code may connect, as for ``--allow-host``.
+        allow_paths: The files and directories that it may change, as for ``--allow-path``.
+        allow_programs: The programs that it may start, as for ``--allow-program``.
+    """
+    if not inherited_permit():  # or another process has begun the run, as for a worker
+        try:
+            policy = Policy.of(allow_hosts, allow_paths, allow_programs).with_environment()
+            _begin_run(list(map(ServerURL.parse, urls)), policy)
+        except ConfigError as error:
+            print(f"error: {error}", file=sys.stderr)
+            sys.exit(EXIT_UNKNOWN)
+    entry.enter()
+
+
+def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
+    """The directory stays, for the user to inspect."""
+    permit = Permit(
+        directory=os.path.realpath(tempfile.mkdtemp(prefix="reproducer-")),
+        servers=tuple(endpoint for url in urls for endpoint in url.possible_endpoints()),
+        database=next((url.database for url in urls if url.kind is ServerKind.POSTGRES), ""),
+        policy=policy,
+        has_options=False,
+    )
+    os.environ.update(entry.environment_for(permit) | {notices.VARIABLE: notices.create_file(permit.directory)})
+    atexit.register(_end_run, os.getpid())
+
+
+def _end_run(root_pid: int) -> None:
+    if os.getpid() == root_pid:  # a fork inherits the exit handler
+        exit_if_refused()

@@ -1,0 +1,127 @@
+"""Puts a process into the sandbox of a run, for good.
+
+Whoever starts a run creates its directory, and passes the permit in the environment. The first process that enters has
+the kernel confine it. Its descendants inherit that, and each new Python among them enters as it starts.
+"""
+
+import contextlib
+import functools
+import json
+import mmap
+import os
+import shlex
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
+
+from fencepost.base.callers import calling_line
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
+from fencepost.base.patching.attributes import hold_until_exit, patched_everywhere
+from fencepost.base.patching.builtins import like_builtin, with_capabilities_of
+from fencepost.sandbox.audit import open_by_full_path
+from fencepost.sandbox.confinement import Confinement
+from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
+from fencepost.sandbox.logs import discarding_logs
+from fencepost.sandbox.outbox import saving_bytecode
+from fencepost.sandbox.permit import VARIABLE, Breach, Permit
+from fencepost.sandbox.policy import Resource
+from fencepost.sandbox.runs import RunSandbox
+
+_ADVICE = {
+    Resource.HOST: "list the calling function in EFFECTS",
+    Resource.PATH: "derive the path from the argument of open()",
+    Resource.PROGRAM: "the kernel cannot confine it, so list the calling function in EFFECTS",
+}
+
+_SITECUSTOMIZE = """\
+import os, sys
+
+# Run the module that this one hides, if there is one.
+sys.path.remove(os.path.dirname(__file__))
+this = sys.modules.pop("sitecustomize")
+try:
+    import sitecustomize
+except ImportError:
+    sys.modules["sitecustomize"] = this
+
+if sys.prefix == {prefix!r} and {variable!r} in os.environ:  # another Python may lack Fencepost
+    from {module} import enter
+
+    enter()
+"""
+
+
+def environment_for(permit: Permit) -> dict[str, str]:
+    """Return the variables with which a process can enter the sandbox. The permit's directory must exist."""
+    if os.geteuid() == 0:
+        os.chmod(permit.directory, 0o711)  # noqa: S103 - PostgreSQL then runs as another user, in a directory below
+    return {VARIABLE: permit.encode(), "TMPDIR": permit.directory}
+
+
+@functools.cache
+def enter() -> RunSandbox:
+    """Enter the sandbox that the environment describes. Call this before the process has other threads."""
+    permit = Permit.decode(os.environ[VARIABLE])
+    shared = Path(permit.directory, "sandbox")
+    if not shared.exists():
+        _found(permit, shared)
+    root_pid, free_ports, covers_programs = json.loads((shared / "state").read_bytes())
+    with (shared / "ports").open("r+b") as file:
+        listeners = Listeners(root_pid, mmap.mmap(file.fileno(), TABLE_BYTES))
+    confinement = Confinement(tuple(range(*ports) for ports in free_ports), covers_programs)
+    sandbox = RunSandbox(permit, functools.partial(refuse_breach, permit), root_pid, listeners, confinement)
+    hold_until_exit(watching_process(sandbox))
+    return sandbox
+
+
+@contextlib.contextmanager
+def watching_process(sandbox: RunSandbox) -> Iterator[None]:
+    """Apply the layer in Python to a process that belongs to the run as a whole."""
+    with (
+        _opening_by_full_path(),
+        saving_bytecode(sandbox),
+        discarding_logs(sandbox),
+        sandbox.watching(),
+    ):
+        yield
+
+
+@contextlib.contextmanager
+def _opening_by_full_path() -> Iterator[None]:
+    replacement = like_builtin(functools.update_wrapper(functools.partial(open_by_full_path), os.open))
+    with with_capabilities_of(os.open, replacement), patched_everywhere({os.open: replacement}):
+        yield
+
+
+def _found(permit: Permit, shared: Path) -> None:
+    """Confine this process, and write what its descendants need into a new directory."""
+    confinement = Confinement.impose(permit)
+    free_ports = [(ports.start, ports.stop) for ports in confinement.free_ports]
+    shared.mkdir(mode=0o700)
+    (shared / "state").write_text(json.dumps([os.getpid(), free_ports, confinement.covers_programs]))
+    (shared / "ports").write_bytes(bytes(TABLE_BYTES))
+    startup = _SITECUSTOMIZE.format(prefix=sys.prefix, variable=VARIABLE, module=__name__)
+    (shared / "sitecustomize.py").write_text(startup, encoding="utf-8")
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(shared), os.environ.get("PYTHONPATH")]))
+    tempfile.tempdir = permit.directory
+
+
+def refuse(message: str) -> NoReturn:
+    """End the run with this message, and raise it as a ``ConfigError``."""
+    post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
+    raise ConfigError(message)
+
+
+def refuse_breach(permit: Permit, breach: Breach) -> NoReturn:
+    remedies = [breach.advice]
+    if resource := breach.resource:
+        name = shlex.quote(breach.name)
+        if permit.has_options:
+            remedies = [breach.advice or _ADVICE[resource], f"pass {resource.option} {name}"]
+        else:
+            remedies.append(f"to allow that, set {resource.variable}={name}")
+    remedy = ", or ".join(filter(None, remedies))
+    refuse(f"{calling_line()}: the sandbox stops code that {breach.action}; {remedy}")

@@ -1,0 +1,71 @@
+"""Discards the logs that the code would write outside of the run, so that logging needs no exception.
+
+The name of a file is only a guess that it is a log. So if the code reads such a file again, it is refused after all.
+"""
+
+import contextlib
+import io
+import os
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook
+from fencepost.base.patching.imports import when_imported
+from fencepost.sandbox.audit import Sandbox, real_path
+from fencepost.sandbox.diversion import Function, divert, divertible
+
+_LOG_FILE = re.compile(r"\.log$|/logs?/[^/]+$")
+_LOG_DIRECTORY = re.compile(r"(^|/)logs?/?$")
+
+
+def is_log(path: str) -> bool:
+    """Return whether this looks like a log or its directory: ``app.log``, ``logs/errors.txt`` or ``logs``."""
+    return bool(_LOG_FILE.search(f"/{path}") or _LOG_DIRECTORY.search(path))
+
+
+@contextlib.contextmanager
+def discarding_logs(sandbox: Sandbox) -> Iterator[None]:
+    """Enter this before ``sandbox.watching``, so that its hook comes first."""
+    discarded: set[str] = set()
+
+    def on_event(event: str, arguments: tuple[Any, ...]) -> None:
+        if isinstance(arguments[0], int) or not is_log(name := os.fsdecode(arguments[0])):
+            return
+        path = real_path(name)
+        if sandbox.may_change(path):
+            return
+        if event == "os.mkdir":
+            divert("mkdir", _do_nothing)
+        elif arguments[2] & os.O_ACCMODE == os.O_WRONLY:
+            discarded.add(path)
+            divert("open", _open_nothing)
+        elif path in discarded:
+            sandbox.check_file(path, "keeps data in")
+
+    def discard_in_handlers(logging: Any) -> contextlib.AbstractContextManager[None]:
+        open_file = logging.FileHandler._open  # noqa: SLF001 - all handlers for files use it
+
+        def open_or_discard(handler: Any) -> Any:
+            if not sandbox.may_change(real_path(handler.baseFilename)):
+                handler.baseFilename = os.devnull  # a rotating handler leaves a device alone
+            return open_file(handler)
+
+        return patched(logging.FileHandler, "_open", open_or_discard)
+
+    with (
+        divertible(io.open, os.mkdir),
+        audit_hook(on_event, ["open", "os.mkdir"]),
+        when_imported("logging", discard_in_handlers),
+    ):
+        yield
+
+
+def _open_nothing(open_file: Function, *arguments: Any, **options: Any) -> Any:
+    options.pop("file", None)
+    return open_file(os.devnull, *arguments[1:], **options)
+
+
+def _do_nothing(*_: object, **__: object) -> None:
+    pass
