@@ -5,9 +5,7 @@ Only clients of the same user are admitted, since the server may trust whoever c
 """
 
 import contextlib
-import ctypes
 import functools
-import gc
 import os
 import select
 import shutil
@@ -18,6 +16,7 @@ import threading
 import weakref
 from typing import Any, Self
 
+from fencepost.base.patching.attributes import set_in_c_class
 from fencepost.base.patching.sockets import UnpatchedSocket
 from fencepost.postgres_proxy.address import ServerAddress
 from fencepost.postgres_proxy.channel import poll_socket
@@ -172,10 +171,7 @@ def replace_cancel_method(connection_class: Any) -> None:
         if connection.closed or not cancel_behind_proxy(connection.info.port, connection.info.backend_pid):
             original(connection)
 
-    # psycopg2's class is written in C, and refuses ``setattr``. Its ``__dict__`` is a view of an ordinary dictionary.
-    (namespace,) = gc.get_referents(vars(connection_class))
-    namespace["cancel"] = cancel
-    ctypes.pythonapi.PyType_Modified(ctypes.py_object(connection_class))
+    set_in_c_class(connection_class, "cancel", cancel)  # as psycopg2's is
 
 
 def cancel_behind_proxy(port: int, backend_pid: int) -> bool:

@@ -5,6 +5,7 @@ Unlike an assignment, a patch raises ``AttributeError`` if there is nothing to r
 
 import contextlib
 import ctypes
+import gc
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
@@ -45,6 +46,14 @@ def patch_permanently(owner: object, name: str, value: object, *, create: bool =
     if not create:
         attribute_to_patch(owner, name)
     setattr(owner, name, value)
+
+
+def set_in_c_class(owner: type, name: str, value: object) -> None:
+    """Replace an attribute of a class that is written in C, and so refuses ``setattr``."""
+    attribute_to_patch(owner, name)
+    (namespace,) = gc.get_referents(vars(owner))  # `__dict__` is a view of an ordinary dictionary
+    namespace[name] = value
+    ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
 
 
 def attribute_to_patch(owner: object, name: str) -> object:
