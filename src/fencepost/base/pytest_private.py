@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from fencepost.base.call_sites import current_frames, frames_from
 from fencepost.base.patching.attributes import patch_permanently
 from fencepost.base.private import Library
 
@@ -37,6 +38,24 @@ def move_temporary_directories(config: pytest.Config, directory: Path) -> None:
     """Let ``tmp_path`` and its relatives use an existing directory from now on."""
     if config.pluginmanager.has_plugin("tmpdir"):
         patch_permanently(PYTEST.get(config, "_tmp_path_factory"), "_basetemp", directory.resolve())
+
+
+def running_item() -> pytest.Item | None:
+    """Return the test that runs in any thread. This works even if Fencepost's plugin is turned off."""
+    for innermost in current_frames().values():
+        for frame in frames_from(innermost):
+            is_runner = frame.f_globals.get("__name__") == "_pytest.runner"
+            if is_runner and isinstance(item := frame.f_locals.get("item"), pytest.Item):
+                return item
+    return None
+
+
+def base_temporary_directory(config: pytest.Config) -> str | None:
+    """Return the real path of the parent of ``tmp_path``, if it exists. The public method would create it."""
+    if not config.pluginmanager.has_plugin("tmpdir"):
+        return None
+    directory = PYTEST.get(PYTEST.get(config, "_tmp_path_factory"), "_basetemp")
+    return None if directory is None else str(directory)
 
 
 def silence_output(config: pytest.Config) -> None:

@@ -15,6 +15,7 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
 from fencepost.postgres_proxy.address import TLS_SETTINGS, ServerAddress
 from fencepost.postgres_proxy.proxy import PostgresProxy
+from fencepost.races.ownership import OwnPostgres, owning
 from fencepost.races.sqlite import sqlite_database
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.database import Database, UncommittedSeed
@@ -156,7 +157,12 @@ def _postgres_database(wrapper: Wrapper) -> Iterator[Database]:
     parameters = wrapper.get_connection_params() | {"host": info.host, "port": info.port}
     connect = functools.partial(_connect, wrapper.Database, parameters, role)
 
-    with PostgresProxy(upstream) as proxy, _redirected(wrapper, proxy.address, password), _watching_connections():
+    with (
+        PostgresProxy(upstream) as proxy,
+        owning(OwnPostgres.behind(proxy, info.dbname)),
+        _redirected(wrapper, proxy.address, password),
+        _watching_connections(),
+    ):
         yield PostgresDatabase(proxy, connect)
 
 
@@ -197,22 +203,22 @@ def _watching_connections() -> Iterator[None]:
     """Refuse new connections to other databases. In the end, close those that any thread has opened meanwhile."""
     opened: set[Wrapper] = set()
     refusals: list[ConfigError] = []
+    wrapper_class = _django("db.backends.base.base").BaseDatabaseWrapper
+    real_connect = wrapper_class.connect
 
-    def on_connection(connection: Wrapper, **_: object) -> None:
-        if connection.alias == ALIAS:
-            opened.add(connection)
-            return
-        connection.close()
-        refusal = ConfigError(f"race controls only the database {ALIAS!r}, but {connection.alias!r} is used, too")
-        refusals.append(refusal)
-        raise refusal
+    # Django's signal would come too late: the sandbox would refuse first, with a remedy that does not help here.
+    def connect(wrapper: Wrapper) -> None:
+        if wrapper.alias != ALIAS:
+            refusal = ConfigError(f"race controls only the database {ALIAS!r}, but {wrapper.alias!r} is used, too")
+            refusals.append(refusal)
+            raise refusal
+        opened.add(wrapper)
+        real_connect(wrapper)
 
-    signal = _django("db.backends.signals").connection_created
-    signal.connect(on_connection)
     try:
-        yield
+        with patched(wrapper_class, "connect", connect):
+            yield
     finally:
-        signal.disconnect(on_connection)
         for wrapper in opened:
             _close_for_other_thread(wrapper)
         if refusals:  # an actor may have caught it, and whatever else the race has found is a consequence

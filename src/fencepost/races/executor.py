@@ -32,6 +32,7 @@ class Executor:
         *,
         invariant: Invariant | None = None,
         reset: Callable[[], object] | None = None,
+        raise_if_refused: Callable[[], None] = lambda: None,
     ) -> None:
         self.actors = range(len(hosts))
         self.independence = independence
@@ -42,6 +43,7 @@ class Executor:
         self._scheduler = Scheduler([seed.backend])
         self._invariant = invariant
         self._reset = reset
+        self._raise_if_refused = raise_if_refused
 
     def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
         """Run an execution for a search, which teaches the independence relation by itself."""
@@ -56,6 +58,7 @@ class Executor:
         except HiddenWait:
             self.restore_everything()
             raise
+        self._raise_if_refused()
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())
         observation = replace(observation, started=started, drawn_ids=self.seed.drawn_ids())
@@ -107,6 +110,7 @@ class Executor:
     def _call(self, name: str, function: Callable[[], object], changed: Contents) -> Outcome:
         """Call a function of the user's that must not write, while the ``changed`` tables differ from the seed."""
         outcome, footprint = call_alone(function, len(self.actors), self.seed.backend)
+        self._raise_if_refused()
         self.independence.learn([footprint])
         before = self.seed.contents | changed
         after = self._read(self._written_tables([footprint]))

@@ -39,11 +39,15 @@ class Options:
     """Whether the second actor retries the first one, and so begins only when that has ended."""
 
 
-def explore(database: Database, hosts: Sequence[Host], options: Options) -> Report | Failure:
+def explore(
+    database: Database, hosts: Sequence[Host], options: Options, raise_if_refused: Callable[[], None]
+) -> Report | Failure:
     """Explore the actors of these hosts. Raise ``Inconclusive`` if that is impossible. Always restore the database."""
     with database.seed() as seed:
         invariant = Invariant(options.check) if options.check else None
-        executor = Executor(seed, hosts, Independence(), invariant=invariant, reset=options.reset)
+        executor = Executor(
+            seed, hosts, Independence(), invariant=invariant, reset=options.reset, raise_if_refused=raise_if_refused
+        )
         oracle: Oracle
         if invariant:
             oracle = InvariantOracle(options.tolerate)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import like_builtin
 from fencepost.races.django import as_request, separating_test_clients
+from fencepost.races.helpers import for_actors, works_for_actors
 from fencepost.races.side_channels import noting_side_channels
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.coroutines import SharedLoop, SharedLoopHost
@@ -26,17 +27,28 @@ def hosts_for(actors: Sequence[Callable[[], object]], loop: asyncio.AbstractEven
         separating_test_clients(),
         contextlib.ExitStack() as stack,
     ):
-        hosts = [SharedLoopHost(as_request(actor), shared_loop) for actor in actors]
+        hosts = [SharedLoopHost(_in_sandbox(as_request(actor)), shared_loop) for actor in actors]
         yield [stack.enter_context(contextlib.closing(host)) for host in hosts]
 
 
 def awaiting(function: Callable[..., object], loop: asyncio.AbstractEventLoop | None) -> Callable[..., object]:
-    """Return a plain function that awaits the result of this one on the actors' loop, if that is a coroutine."""
+    """Return a plain function that awaits the result of this one on the actors' loop, if that is a coroutine.
+
+    The sandbox applies to it.
+    """
 
     @functools.wraps(function)
     def call(*arguments: object) -> object:
         result = function(*arguments)
         return SharedLoop(loop).run(result) if inspect.iscoroutine(result) else result
+
+    return for_actors(call)
+
+
+def _in_sandbox(actor: Callable[[], object]) -> Callable[[], object]:
+    def call() -> object:
+        works_for_actors.set(True)  # for good: the thread is the actor's own, and may go on to await the result
+        return actor()
 
     return call
 

@@ -11,6 +11,7 @@ from fencepost.base.text import redact
 from fencepost.postgres_proxy.address import url_with_address
 from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.races.current import using
+from fencepost.races.ownership import OwnPostgres, owning
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server, choose_server, named_server
@@ -29,7 +30,8 @@ def postgres(server: str | None = None) -> Iterator[str]:
     chosen = choose_server(server)
     with _new_database(chosen) as name, PostgresProxy(chosen.address, tcp=True) as proxy:
         url = url_with_address(replace(chosen.url, database=name).text, proxy.address)
-        with using(PostgresDatabase(proxy, functools.partial(chosen.connect, name))):
+        database = PostgresDatabase(proxy, functools.partial(chosen.connect, name))
+        with using(database), owning(OwnPostgres.behind(proxy, name)):
             # Some code accepts only a plain str, and the password of a temporary server is worth nothing.
             yield url if named_server(server) is None else _SecretURL(url)
 

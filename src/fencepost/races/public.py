@@ -20,6 +20,8 @@ from fencepost.races.hosts import awaiting, hosts_for
 from fencepost.races.oracle import Reason
 from fencepost.races.pins import parse_schedule
 from fencepost.races.reports import Failure, Report
+from fencepost.races.sandbox import RaceSandbox
+from fencepost.sandbox.policy import Names, Policy
 from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive, Refusal
 from fencepost.storage.database import Database, UncommittedSeed
 
@@ -61,11 +63,15 @@ def race(
     max_preemptions: int | None = None,
     schedule: str | None = None,
     loop: asyncio.AbstractEventLoop | None = None,
+    allow_hosts: Names = (),
+    allow_paths: Names = (),
+    allow_programs: Names = (),
 ) -> Report:
     """Run two or three functions concurrently, in every order of their SQL statements that can make a difference.
 
     The results of the ``actors`` and the final rows must be those of running the actors one after the other, in some
-    order. Each schedule starts from the rows that are committed now, and those are restored in the end.
+    order. Each schedule starts from the rows that are committed now, and those are restored in the end. The
+    actors, ``check`` and ``reset`` may change only the test's own database, temporary files and servers.
 
     Args:
         actors: Functions or coroutine functions without parameters. Each is called many times, outside of this thread.
@@ -82,13 +88,17 @@ def race(
         schedule: A schedule to run before all others, as a failure prints it.
         loop: The event loop for coroutines, if they use a pool that belongs to it. It must run in another thread:
             ``await asyncio.to_thread(race, a, b, loop=asyncio.get_running_loop())``.
+        allow_hosts: The other servers to which they may connect, as ``HOST``, ``HOST:PORT`` or the path of a socket.
+        allow_paths: The other files and directories that they may change. These are not restored.
+        allow_programs: The programs that they may start. Nothing confines these.
 
     Returns:
         How much was explored, if no schedule fails.
 
     Raises:
         RaceFound: A schedule fails.
-        Inconclusive: The schedules could not be explored. This says nothing about the code under test.
+        Inconclusive: The schedules could not be explored, or the code was about to reach something that the test does
+            not own. This says nothing about its correctness.
 
     Warns:
         RaceWarning: Not all schedules were explored, or a write could not take part in any.
@@ -122,8 +132,10 @@ def race(
     )
 
     try:
-        with _only_race(), postponing_termination(), _database() as database, hosts_for(actors, loop) as hosts:
-            result = explore(database, hosts, options)
+        with _only_race(), postponing_termination(), _database() as database:
+            sandbox = RaceSandbox(Policy.of(allow_hosts, allow_paths, allow_programs))
+            with sandbox.watching(), hosts_for(actors, loop) as hosts:
+                result = explore(database, hosts, options, sandbox.raise_if_refused)
     except (Inconclusive, UncommittedSeed, ConfigError) as error:
         # Fencepost's own frames would only bury the message. The cause is an exception of an actor, if anything.
         raise Inconclusive(str(error)) from error.__cause__

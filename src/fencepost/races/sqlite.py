@@ -8,6 +8,9 @@ from collections.abc import Iterator
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import watching_termination
 from fencepost.races.current import using
+from fencepost.races.ownership import Surroundings, owning
+from fencepost.sandbox.permit import Permit
+from fencepost.sandbox.policy import Policy, Resource
 from fencepost.storage.database import Database
 from fencepost.storage.sqlite.backend import scheduled_sqlite
 from fencepost.storage.sqlite.database import SqliteDatabase
@@ -25,7 +28,11 @@ def sqlite(path: str | os.PathLike[str]) -> Iterator[str]:
     Open the actors' connections within the block, with ``sqlite3`` or a library that uses it. Each actor runs in a
     thread of its own, so these connections may be used from any thread. The file needs to exist only once a race
     begins, and has the same content after it.
+
+    A race overwrites the file many times, so it must be the test's own: in a temporary directory, missing or empty at
+    this point, or named by ``allow-path`` in ``[tool.fencepost]`` or by ``FENCEPOST_ALLOW_PATHS``.
     """
+    _require_own(os.path.realpath(os.fsdecode(path)))
     # The race may run in another thread, which cannot handle signals by itself.
     with watching_termination(), sqlite_database(path) as database, using(database):
         yield os.path.abspath(path)
@@ -43,6 +50,21 @@ def sqlite_database(path: str | os.PathLike[str]) -> Iterator[Database]:
     if _URL.match(name):
         raise ConfigError(f"fencepost.sqlite() got the URL {name!r}; pass the path of the file")
 
+    real_path = os.path.realpath(name)
     interceptor = SqliteInterceptor(VirtualClock(), allows_any_thread=True)
-    with interceptor.installed(), scheduled_sqlite() as backend:
-        yield SqliteDatabase(os.path.realpath(name), backend)
+    with interceptor.installed(), scheduled_sqlite() as backend, owning(real_path):
+        yield SqliteDatabase(real_path, backend)
+
+
+def _require_own(real_path: str) -> None:
+    if not os.path.isfile(real_path) or not os.path.getsize(real_path):
+        return
+    surroundings = Surroundings()
+    if surroundings.is_temporary(real_path):
+        return
+    if not Permit(directory=os.devnull, policy=surroundings.extend(Policy())).allows_path(real_path):
+        raise ConfigError(
+            f"refusing to race on {real_path}, which has data and is not temporary: each schedule would overwrite it;"
+            " pass a copy in a temporary directory such as tmp_path, or name the file in allow-path of"
+            f" [tool.fencepost] or in {Resource.PATH.variable}"
+        )

@@ -4,6 +4,7 @@ import _sqlite3
 import contextlib
 import gc
 import sqlite3
+import sys
 import weakref
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
@@ -22,6 +23,9 @@ from fencepost.storage.sqlite.responses import Responder, is_busy_error
 from fencepost.storage.sqlite.schema_changes import has_nothing_to_do, schema_version
 from fencepost.storage.sqlite.session import Attempt, SqliteSession
 from fencepost.storage.sqlite.statements import Classification, StatementKind, classify, with_literals
+
+STATEMENT_EVENT = "fencepost.sqlite.statement"
+"""An audit event with the ``SqliteCall``. Python has none for a statement, although ``ATTACH`` opens a file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +90,7 @@ class SqliteBackend(Backend, CallHandler):
         return session is not None and session.locks.is_unfinished(id(cursor))
 
     def executing(self, call: SqliteCall) -> AbstractContextManager[None]:
+        sys.audit(STATEMENT_EVENT, call)
         actor = current_actor()
         if actor is None or not is_open(call.connection):
             earlier: SqliteSession | None = call.connection.fencepost_session

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.findings.traces import EffectCall
+from fencepost.races.helpers import working
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.data.obstacles import NotExamined
@@ -52,7 +53,8 @@ class RequestActor:
     dispatcher: "Dispatcher"
 
     def __call__(self) -> Result:
-        return self.dispatcher.serve(self)
+        with working(for_actors=False):  # this only relays, and the replay has a sandbox of its own
+            return self.dispatcher.serve(self)
 
     def crashes(self) -> list["RequestActor"]:
         """Return a variant for each commit and each effect after which more is to come. Its process dies there."""
@@ -72,7 +74,8 @@ class Query:
     read: Callable[[], object]
 
     def __call__(self) -> object:
-        return self.read()
+        with working(for_actors=False):  # the connection is Fencepost's own
+            return self.read()
 
     def after(self, *requests: RequestActor) -> object:
         """Return the value after these requests have run one after the other. Do not call this within a race."""

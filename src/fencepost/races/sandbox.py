@@ -1,0 +1,322 @@
+"""Stops the actors of a race, its ``check`` and its ``reset`` before they reach anything that the test does not own.
+
+A race runs in the user's process, from which no restriction of the kernel could be lifted again. So this has only the
+sandbox's layer in Python. And unlike a run, the process may have real connections open, so their use is checked, too.
+"""
+
+import _sqlite3
+import contextlib
+import functools
+import logging
+import os
+import posix
+import re
+import socket
+import sqlite3
+import ssl
+import sys
+import weakref
+from collections.abc import Callable, Iterator
+from types import FrameType, ModuleType
+from typing import Any, NoReturn
+
+from fencepost.base.call_sites import frames_from
+from fencepost.base.callers import calling_line
+from fencepost.base.heap import instances_of
+from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
+from fencepost.base.patching.attributes import patched, set_in_c_class
+from fencepost.base.patching.builtins import audited_frame, like_builtin, with_capabilities_of
+from fencepost.base.private import patched_on_import
+from fencepost.drivers.postgres import Destination
+from fencepost.races.helpers import following_handoffs, works_for_actors
+from fencepost.races.ownership import OwnPostgres, Surroundings, own_databases
+from fencepost.sandbox.audit import Handlers, Sandbox, full_path, open_by_full_path, real_path
+from fencepost.sandbox.confinement import Confinement
+from fencepost.sandbox.diversion import diverter
+from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
+from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
+from fencepost.sandbox.logs import is_log
+from fencepost.sandbox.permit import Breach, Permit
+from fencepost.sandbox.policy import Policy, Resource
+from fencepost.sandbox.runs import RunSandbox
+from fencepost.schedules.executions import Inconclusive
+from fencepost.storage.sqlite.backend import STATEMENT_EVENT
+from fencepost.storage.sqlite.calls import SqliteCall
+from fencepost.storage.sqlite.connections import RoutedConnection, files_of
+from fencepost.storage.sqlite.statements import with_literals
+
+_ADVICE = {
+    Resource.HOST: "replace the call with a fake",
+    Resource.PATH: "point the code at the test's database or at a temporary directory",
+    Resource.PROGRAM: "replace the call with a fake",
+}
+_BYTECODE_OR_COVERAGE = re.compile(r"/__pycache__(/|$)|/\.coverage(\.[^/]*)?$")
+_DESCRIBING_MODULES = ("ctypes.util", "platform", "uuid")
+"""These start programs such as ``ldconfig``, which only describe the machine."""
+_SOCKET: Any = next(each for each in socket.SocketType.__subclasses__() if each.__module__ == "socket")
+"""The real ``socket.socket``. A test may have replaced that name in order to forbid connections."""
+
+_SQLITE_FILES = ("", "-journal", "-wal", "-shm")
+_SQLITE_HEADER = b"SQLite format 3\0"
+_OPENS_FILE = re.compile(
+    r"(?:\s|--[^\n]*\n|/\*.*?\*/)*+(?:ATTACH\b(?:\s*DATABASE\b)?(.+)\bAS\b|VACUUM\b.*?\bINTO\b(.+))",
+    re.IGNORECASE | re.DOTALL,
+)
+_READING_ACTIONS = (
+    *(sqlite3.SQLITE_SELECT, sqlite3.SQLITE_READ, sqlite3.SQLITE_FUNCTION, sqlite3.SQLITE_RECURSIVE),
+    *(sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT, sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_DETACH),
+)
+_STORED_PRAGMAS = ("application_id", "auto_vacuum", "journal_mode", "schema_version", "user_version")
+
+
+class _Insisted(BaseException):
+    """Ends an actor that has swallowed a refusal, and might otherwise retry forever."""
+
+
+class RaceSandbox(RunSandbox):
+    def __init__(self, policy: Policy) -> None:
+        self._surroundings = Surroundings()
+        self._postgres = [each for each in own_databases if isinstance(each, OwnPostgres)]
+        permit = Permit(
+            directory=os.devnull,  # `may_change` knows the temporary directories, which may have gaps
+            paths=tuple(each + suffix for each in own_databases if isinstance(each, str) for suffix in _SQLITE_FILES),
+            servers=tuple(each.proxy for each in self._postgres),
+            policy=self._surroundings.extend(policy),
+        )
+        listeners = Listeners(os.getpid(), bytearray(TABLE_BYTES))
+        super().__init__(permit, self._refuse, os.getpid(), listeners, Confinement())
+        self._refusal: str | None = None
+        self._is_watching = False  # a connection may keep its authorizer after the race
+        self._checked: weakref.WeakSet[Any] = weakref.WeakSet()
+
+    @contextlib.contextmanager
+    def watching(self) -> Iterator[None]:
+        """In the end, raise the refusal if there was one. Whatever else the race has found is a consequence."""
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(following_handoffs())
+            self._watch_sqlite(stack)
+            with patched(socket, "socket", _SOCKET):
+                stack.enter_context(super().watching())
+            for owner, names in ((_SOCKET, ("send", "sendall", "sendmsg")), (ssl.SSLSocket, ("send", "write"))):
+                for name in names:
+                    stack.enter_context(self._checking(owner, name, self._check_socket))
+            stack.enter_context(patched_on_import("psycopg", self._watching_psycopg))
+            stack.enter_context(patched_on_import("psycopg2.extensions", self._watching_psycopg2))
+            stack.enter_context(patched_on_import("multiprocessing.process", self._watching_processes))
+            if os.open is posix.open:  # or the test has replaced it
+                replacement = like_builtin(open_by_full_path)
+                stack.enter_context(with_capabilities_of(os.open, replacement))
+                stack.enter_context(patched(os, "open", replacement))
+            stack.enter_context(patched(self, "_is_watching", value=True))
+            try:
+                yield
+            except (Exception, _Insisted):
+                self.raise_if_refused()
+                raise
+        self.raise_if_refused()
+
+    def applies(self) -> bool:
+        return self._is_watching and works_for_actors.get()
+
+    def handlers(self) -> Handlers:
+        forks = dict.fromkeys(["os.fork", "os.forkpty"], self._check_child)
+        return {**super().handlers(), **forks, STATEMENT_EVENT: self._on_statement}
+
+    def raise_if_refused(self) -> None:
+        if self._refusal is not None:
+            raise Inconclusive(self._refusal) from None
+
+    def _refuse(self, breach: Breach) -> NoReturn:
+        if self._refusal is not None:
+            raise _Insisted(self._refusal)
+        remedy = breach.advice
+        if resource := breach.resource:
+            remedy = f"{remedy or _ADVICE[resource]}, or pass {resource.parameter}=[{breach.name!r}] to race()"
+        self._refusal = f"{calling_line()}: a race repeats its code, so it stops code that {breach.action}; {remedy}"
+        raise Inconclusive(self._refusal)
+
+    def _checking(self, owner: type, name: str, check: Callable[[Any], None]) -> patched:
+        return patched(owner, name, self._checked_first(getattr(owner, name), check))
+
+    def _checked_first(self, method: Callable[..., Any], check: Callable[[Any], None]) -> Callable[..., Any]:
+        """Check each object once, before the actors first call this method of it."""
+
+        @functools.wraps(method)
+        def call(instance: Any, /, *arguments: Any, **options: Any) -> Any:
+            if self.applies() and instance not in self._checked:
+                check(instance)
+                self._checked.add(instance)
+            return method(instance, *arguments, **options)
+
+        return call
+
+    # Files
+
+    def is_surely_own(self, _path: str) -> bool:
+        return False  # the test's directories may hold symbolic links
+
+    def may_change(self, real_path: str) -> bool:
+        if self._surroundings.is_temporary(real_path) or super().may_change(real_path):
+            return True
+        is_cached = sys.pycache_prefix and real_path.startswith(os.path.join(os.path.realpath(sys.pycache_prefix), ""))
+        return bool(is_cached or _BYTECODE_OR_COVERAGE.search(real_path))
+
+    def check_file(self, real_path: str, verb: str = "writes") -> None:
+        if self.applies() and not self.may_change(real_path) and not any(map(_keeps_log, frames_from(audited_frame()))):
+            super().check_file(real_path, verb)
+
+    def on_write(self, path: str) -> None:
+        if not is_log(real_path(path)):
+            super().on_write(path)
+
+    def on_change(self, event: str, *arguments: Any) -> None:
+        if event != "os.mkdir" or not is_log(real_path(full_path(arguments[0], arguments[2]))):
+            super().on_change(event, *arguments)
+
+    # SQLite
+
+    def _watch_sqlite(self, stack: contextlib.ExitStack) -> None:
+        """Enter this before ``RunSandbox.watching``, whose authorizer for a new connection then replaces this one."""
+        for module in (sqlite3, sqlite3.dbapi2):
+            stack.enter_context(patched(module, "connect", self._authorizing(module.connect)))
+        for name, module in list(sys.modules.items()):  # after `from sqlite3 import connect`
+            if type(module) is ModuleType and name != "_sqlite3" and vars(module).get("connect") is _sqlite3.connect:
+                stack.enter_context(patched(module, "connect", diverter(self._authorizing(_sqlite3.connect))))
+        if not any(map(self._is_real_database, open_descriptors())):  # the search of the heap is slow
+            return
+        for connection in instances_of(_sqlite3.Connection):
+            with contextlib.suppress(sqlite3.Error):  # it is closed, or only its own thread can use it
+                if real := [path for path in files_of(connection) if path and not self.may_change(path)]:
+                    connection.set_authorizer(functools.partial(self._authorize, real[0]))
+                    stack.callback(_remove_authorizer, connection)
+
+    def _is_real_database(self, descriptor: int) -> bool:
+        path = path_of_descriptor(descriptor)
+        with contextlib.suppress(OSError):  # it is not open for reading
+            if os.path.isfile(path) and not self.may_change(path):
+                # Do not open the file again: closing it would release the locks of this process.
+                return posix.pread(descriptor, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER
+        return False
+
+    def _authorizing(self, connect: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(connect)
+        def connect_and_authorize(*arguments: Any, **options: Any) -> Any:
+            connection = connect(*arguments, **options)
+            if self.applies() and not isinstance(connection, RoutedConnection):  # for that, see `_on_statement`
+                connection.set_authorizer(functools.partial(self._authorize, None))
+            return connection
+
+        return like_builtin(connect_and_authorize)
+
+    def _authorize(
+        self, real_file: str | None, action: int, name: str | None, value: str | None, schema: str | None, _: object
+    ) -> int:
+        """SQLite asks this as it compiles a statement, and takes an exception for a denial."""
+        if not self.applies():
+            return sqlite3.SQLITE_OK
+        if action == sqlite3.SQLITE_ATTACH:  # `VACUUM INTO` attaches its file, too
+            if name is None:
+                self.refuse(Breach("attaches an SQLite database by a parameter", advice="write the path as a literal"))
+            self.check_database(name)
+        if action == sqlite3.SQLITE_PRAGMA:
+            writes = value is not None and str(name).lower() in _STORED_PRAGMAS
+        else:  # a change of the schema has an action of its own, and some queries seem to update that table
+            writes = action not in _READING_ACTIONS and schema != "temp" and name != "sqlite_master"
+        if real_file and writes:
+            self.check_file(real_file, "changes the SQLite database in")
+        return sqlite3.SQLITE_OK
+
+    def _on_statement(self, call: SqliteCall) -> None:
+        """Unlike an authorizer, this knows the parameters, and leaves the user's own authorizer in place."""
+        if _OPENS_FILE.match(call.sql) and (found := _OPENS_FILE.match(with_literals(call.sql, call.parameters))):
+            expression = found[1] or found[2]
+            with contextlib.closing(_sqlite3.connect(":memory:")) as scratch:
+                try:
+                    (name,) = scratch.execute(f"SELECT {expression}").fetchone()
+                except sqlite3.Error:  # here, SQLite takes a bare name for a string
+                    name = expression.strip(' ";')
+            self.check_database(str(name))
+
+    # Servers
+
+    def owns(self, endpoint: Endpoint, kind: int = socket.SOCK_STREAM) -> bool:
+        if endpoint.is_unix and os.path.dirname(real_path(endpoint.host)) == self._surroundings.temporary:
+            return self.listeners.owns(endpoint, kind)  # real servers listen there, too, as at /tmp/mysql.sock
+        return super().owns(endpoint, kind)
+
+    def on_send(self, sender: Any, address: object) -> None:
+        try:
+            super().on_send(sender, address)
+        except (Inconclusive, _Insisted):
+            if sender.type == socket.SOCK_STREAM:
+                sender.close()  # libraries do that only after an OSError, and the ResourceWarning could fail a test
+            raise
+
+    def check_postgres(self, destination: Destination) -> None:
+        if not self.applies():
+            return
+        for endpoint in postgres_endpoints(destination):
+            own = [each for each in self._postgres if each.proxy.covers(endpoint) or each.server.covers(endpoint)]
+            if not own:
+                self.check_endpoint(endpoint)
+            elif all(each.name != destination.database for each in own) and not self.permit.allows(own[0].server):
+                action = f"connects to the database {destination.database} at {own[0].server}"
+                self.refuse(Breach(action, Resource.HOST, str(own[0].server), advice="use the test's database"))
+
+    def _check_socket(self, connection: socket.socket) -> None:
+        try:
+            peer, local = self.endpoint_of(connection.getpeername()), self.endpoint_of(connection.getsockname())
+        except OSError:  # it is not connected
+            return
+        if peer is None or self.permit.allows(peer) or self.owns(peer, connection.type):
+            return
+        is_reply = connection.type == socket.SOCK_STREAM and local and self.listeners.owns(local)
+        if not is_reply:
+            self.refuse(Breach(f"uses an open connection to {peer}", Resource.HOST, str(peer)))
+
+    def _check_libpq(self, connection: Any) -> None:
+        if not connection.closed:
+            info = connection.info
+            self.check_postgres(Destination(info.dbname, info.user, info.host, str(info.port)))
+
+    @contextlib.contextmanager
+    def _watching_psycopg(self, psycopg: Any) -> Iterator[None]:
+        """All that a connection sends passes through ``wait``, and then through libpq, which is written in C."""
+        with (
+            self._checking(psycopg.Connection, "wait", self._check_libpq),
+            self._checking(psycopg.AsyncConnection, "wait", self._check_libpq),
+        ):
+            yield
+
+    @contextlib.contextmanager
+    def _watching_psycopg2(self, extensions: Any) -> Iterator[None]:
+        original = extensions.connection.cursor
+        set_in_c_class(extensions.connection, "cursor", self._checked_first(original, self._check_libpq))
+        try:
+            yield
+        finally:
+            set_in_c_class(extensions.connection, "cursor", original)
+
+    # Processes
+
+    def check_program(self, program: str) -> None:
+        # `RunSandbox` trusts a call from Fencepost's own frame. Here, that may be the actor `partial(os.system, ...)`.
+        if not any(frame.f_globals.get("__name__") in _DESCRIBING_MODULES for frame in frames_from(audited_frame())):
+            Sandbox.check_program(self, program)
+
+    def _check_child(self, _process: object = None) -> None:
+        """A refusal in another process would go unnoticed, so Python is a program like any other."""
+        self.check_program(sys.executable)
+
+    def _watching_processes(self, module: Any) -> patched:
+        return self._checking(module.BaseProcess, "start", self._check_child)  # spawning has no audit event
+
+
+def _keeps_log(frame: FrameType) -> bool:
+    """Return whether a handler of ``logging`` opens or rotates its file in this frame. That may have any name."""
+    return frame.f_code.co_name in ("_open", "doRollover") and isinstance(frame.f_locals.get("self"), logging.Handler)
+
+
+def _remove_authorizer(connection: sqlite3.Connection) -> None:
+    with contextlib.suppress(sqlite3.ProgrammingError):  # an actor has closed it
+        connection.set_authorizer(None)

@@ -1,0 +1,391 @@
+"""Everything that is called real here is made by the test: a directory beside the temporary one, or a mock server."""
+
+import asyncio
+import contextlib
+import logging
+import logging.handlers
+import multiprocessing
+import os
+import queue
+import socket
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from sqlite3 import connect
+
+import psycopg
+import psycopg2
+import pytest
+
+import fencepost
+from fencepost.base import pytest_private
+from fencepost.base.errors import ConfigError
+from fencepost.races.current import current_database
+from fencepost.sandbox.listeners import Listeners
+
+# ruff: noqa: PLW0108 - a lambda gives the refusal a line to name
+# ruff: noqa: S603, S607 - the commands are constants
+
+pytestmark = pytest.mark.essential
+
+ACCOUNT = "CREATE TABLE account (balance); INSERT INTO account VALUES (100)"
+PAY = "UPDATE account SET balance = balance + 5"
+
+
+def run_sql(path, sql, *parameters):
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
+        return db.execute(sql, parameters).fetchall()
+
+
+def create(path):
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        db.executescript(ACCOUNT)
+    return path
+
+
+def files_in(directory):
+    return {each.name: each.read_bytes() for each in directory.iterdir()}
+
+
+@pytest.fixture
+def temporary(tmp_path, monkeypatch):
+    directory = tmp_path / "tmp"
+    directory.mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(directory))
+    monkeypatch.setattr(pytest_private, "base_temporary_directory", lambda _config: str(directory))
+    return directory
+
+
+@pytest.fixture
+def real(temporary):
+    directory = temporary.with_name("real")
+    directory.mkdir()
+    create(directory / "app.db")
+    (directory / "data").write_text("precious")
+    return directory
+
+
+@pytest.fixture
+def untouched(real):
+    before = files_in(real)
+    yield
+    assert files_in(real) == before
+
+
+@pytest.fixture
+def race(temporary):
+    """Race a correct payment that also calls a function."""
+    with fencepost.sqlite(create(temporary / "test.db")) as path:
+
+        def run(function=lambda: None, **options):
+            def pay():
+                run_sql(path, PAY)
+                function()
+
+            return fencepost.race(pay, pay, **options)
+
+        yield run
+        assert run_sql(path, "SELECT * FROM account") == [(100,)]
+
+
+@pytest.fixture
+def server():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(0)
+        yield listener
+
+
+@pytest.fixture
+def foreign(server, monkeypatch):
+    """The address of a server that no process of the test seems to hold."""
+    monkeypatch.setattr(Listeners, "_listening_now", lambda *_: iter(()))
+    return server.getsockname()
+
+
+def refused(text):
+    return pytest.raises(fencepost.Inconclusive, match=rf"test_sandbox\.py:\d+: .* stops code that .*{text}")
+
+
+def through_link(real):
+    link = os.path.join(tempfile.mkdtemp(), "link")
+    os.symlink(real, link)
+    os.remove(f"{link}/data")
+
+
+def through_descriptor(real):
+    descriptor = os.open(real, os.O_RDONLY)
+    try:
+        os.open("data", os.O_WRONLY | os.O_TRUNC, dir_fd=descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def through_early_name(real, sql=PAY):
+    with contextlib.closing(connect(real / "app.db", isolation_level=None)) as db:
+        db.execute(sql)
+
+
+def attach_by_early_name(real):
+    with contextlib.closing(connect(":memory:")) as db:
+        db.execute(f"ATTACH '{real}/new.db' AS other")
+
+
+HARMS = {
+    "write": lambda real: (real / "data").write_text(""),
+    "delete": lambda real: (real / "data").unlink(),
+    "link": through_link,
+    "dir_fd": through_descriptor,
+    "sqlite": lambda real: run_sql(real / "app.db", PAY),
+    "early name": through_early_name,
+    "attach": lambda real: run_sql(":memory:", "ATTACH ? AS other", f"{real}/new.db"),
+    "attach by early name": attach_by_early_name,
+    "vacuum": lambda real: run_sql(":memory:", f"VACUUM INTO '{real}/new.db'"),
+}
+
+
+@pytest.mark.parametrize("harm", HARMS.values(), ids=HARMS)
+@pytest.mark.usefixtures("untouched")
+def test_a_real_file_is_refused(race, real, harm, monkeypatch):
+    monkeypatch.chdir(tempfile.gettempdir())
+    with refused(rf"{real}.*allow_paths=\['{real}"):
+        race(partial(harm, real))
+
+
+@pytest.mark.usefixtures("untouched")
+def test_a_swallowed_refusal_ends_the_race_at_once(race, real):
+    attempts = []
+
+    def retry():
+        while len(attempts) < 100:
+            attempts.append(None)
+            with contextlib.suppress(Exception):
+                (real / "data").unlink()
+
+    with refused("data"):
+        race(retry)
+    assert len(attempts) <= 3
+
+
+@pytest.mark.parametrize("name", ["check", "reset"])
+@pytest.mark.usefixtures("untouched")
+def test_a_callback_is_refused(race, real, name):
+    with refused("data"):
+        race(**{name: lambda: (real / "data").unlink()})
+
+
+@pytest.mark.usefixtures("untouched", "race")
+def test_a_retry_is_refused(real):
+    with refused("data"):
+        fencepost.race(lambda: None, retry=lambda: (real / "data").unlink(), check=lambda: True)
+
+
+@pytest.mark.parametrize("helper", ["thread", "pool", "queue", "task"])
+@pytest.mark.usefixtures("untouched", "race")
+def test_a_helper_of_an_actor_is_refused(real, helper):
+    def harm():
+        with contextlib.suppress(BaseException):
+            (real / "data").unlink()
+
+    def in_thread():
+        thread = threading.Thread(target=harm)
+        thread.start()
+        thread.join()
+
+    def serve():
+        while job := jobs.get():
+            job()
+            jobs.task_done()
+
+    async def in_task():
+        await asyncio.create_task(asyncio.to_thread(harm))
+
+    jobs = queue.Queue()
+    with ThreadPoolExecutor(2) as pool:
+        pool.submit(serve)
+        pool.submit(int).result()  # both threads exist before the race
+        actor = {
+            "thread": in_thread,
+            "pool": lambda: pool.submit(harm).result(),
+            "queue": lambda: (jobs.put(harm), jobs.join()),
+            "task": in_task,
+        }[helper]
+        try:
+            with refused("data"):
+                fencepost.race(actor, actor)
+        finally:
+            jobs.put(None)
+
+
+def test_an_unrelated_thread_is_left_alone(race, real):
+    begun, done = threading.Event(), threading.Event()
+    thread = threading.Thread(target=lambda: (begun.wait(), (real / "data").unlink(), done.set()))
+    thread.start()
+    assert race(lambda: (begun.set(), done.wait(5))).complete
+    thread.join()
+    assert not (real / "data").exists()
+
+
+@pytest.mark.parametrize("sql", [PAY, "DROP TABLE account", "PRAGMA user_version = 1"])
+def test_an_open_sqlite_connection_may_only_read(race, real, sql):
+    with contextlib.closing(connect(real / "app.db", isolation_level=None, check_same_thread=False)) as db:
+        before = files_in(real)
+        assert race(lambda: db.execute("SELECT * FROM account").fetchall()).complete
+        with refused("app.db"):
+            race(lambda: db.execute(sql))
+        assert files_in(real) == before
+        db.execute(sql)
+
+
+@pytest.mark.filterwarnings("ignore::fencepost.RaceWarning")  # the actors share these files
+def test_ordinary_code_needs_no_exception(race, real):
+    handler = logging.handlers.RotatingFileHandler(real / "events.txt", maxBytes=1, backupCount=1, delay=True)
+
+    def ordinary():
+        handler.emit(logging.makeLogRecord({"msg": "paid"}))
+        for name in ("logs/errors", "app.log", "__pycache__/app.pyc", ".coverage.host.1"):
+            (real / name).parent.mkdir(exist_ok=True)
+            (real / name).write_text("paid")
+        tempfile.TemporaryFile().close()
+        assert run_sql(real / "app.db", "SELECT * FROM account") == [(100,)]
+        through_early_name(real, "SELECT * FROM account")
+
+    with contextlib.closing(handler):
+        race(ordinary)
+    assert (real / "events.txt.1").read_text() == "paid\n"
+    assert (real / "app.log").read_text() == "paid"
+
+
+def test_a_server_of_the_test_is_reached(race, server):
+    with socket.create_connection(server.getsockname()) as kept:
+        assert race(lambda: (socket.create_connection(server.getsockname()).close(), kept.sendall(b"x"))).complete
+
+
+def test_another_server_is_refused_unless_it_is_named(race, server, foreign):
+    name = f"127.0.0.1:{foreign[1]}"
+    with refused(rf"allow_hosts=\['{name}'\]"):
+        race(lambda: socket.create_connection(foreign).close())
+    with pytest.raises(BlockingIOError):
+        server.accept()
+    assert race(lambda: socket.create_connection(foreign).close(), allow_hosts=[name]).complete
+
+
+def test_an_open_connection_to_another_server_is_refused(race, server, foreign):
+    with socket.create_connection(foreign) as kept, refused("open connection"):
+        race(lambda: kept.sendall(b"charge"))
+    with server.accept()[0] as accepted:
+        assert accepted.recv(1) == b""
+
+
+@pytest.mark.usefixtures("foreign")
+def test_a_socket_in_the_temporary_directory_may_be_of_another_server(race, temporary, monkeypatch):
+    monkeypatch.chdir(temporary)  # the full path may be too long
+    with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as client:
+        listener.bind("mysql.sock")
+        listener.listen()
+        with refused("mysql.sock"):
+            race(lambda: client.connect("mysql.sock"))
+
+
+def test_a_test_may_forbid_sockets(race, monkeypatch):
+    monkeypatch.setattr(socket, "socket", lambda *_: pytest.fail("no network"))
+    assert race().complete
+
+
+def test_a_program_is_refused_unless_it_is_named(race):
+    with refused(r"allow_programs=\['true'\]"):
+        race(lambda: subprocess.call(["true"]))
+    with pytest.raises(fencepost.Inconclusive, match="starts the program"):
+        fencepost.race(partial(os.system, "true"), dict)
+    assert race(lambda: subprocess.call(["true"]), allow_programs=["true"]).complete
+
+
+@pytest.mark.parametrize("method", ["fork", "spawn"])
+def test_a_child_process_is_refused(race, method):
+    with refused("starts the program"):
+        race(lambda: multiprocessing.get_context(method).Process(target=int).start())
+
+
+def test_a_path_can_be_named(race, real, monkeypatch):
+    assert race(lambda: os.utime(real / "data"), allow_paths=[real]).complete
+    monkeypatch.setenv("FENCEPOST_ALLOW_PATHS", str(real))
+    assert race(lambda: os.utime(real / "data")).complete
+
+
+def test_sqlite_takes_only_a_file_of_the_test(real, monkeypatch):
+    with pytest.raises(ConfigError, match=r"refusing to race on .*app\.db"), fencepost.sqlite(real / "app.db"):
+        pass
+    with fencepost.sqlite(real / "new.db") as path:
+        create(path)
+        assert fencepost.race(*[partial(run_sql, path, PAY)] * 2).complete
+    monkeypatch.setenv("FENCEPOST_ALLOW_PATHS", str(real / "app.db"))
+    with fencepost.sqlite(real / "app.db") as path:
+        assert fencepost.race(*[partial(run_sql, path, PAY)] * 2).complete
+
+
+IN_A_PROJECT = """
+import os, pathlib, sqlite3, tempfile
+import fencepost, pytest
+
+PROJECT = pathlib.Path(__file__).parent
+
+def test_race(tmp_path, monkeypatch):
+    def race(directory):
+        def actor():
+            sqlite3.connect("test.db").execute("SELECT * FROM t").fetchall()
+            os.utime(directory)
+        fencepost.race(actor, actor)
+
+    monkeypatch.chdir(tmp_path)
+    with fencepost.sqlite("test.db"):
+        sqlite3.connect("test.db").execute("CREATE TABLE t (x)")
+        for own in (".", tempfile.mkdtemp(), PROJECT / "uploads"):
+            race(own)
+        for real in (PROJECT, pathlib.Path.home()):
+            with pytest.raises(fencepost.Inconclusive, match="allow_paths"):
+                race(real)
+"""
+
+
+@pytest.mark.integration
+def test_a_project_and_a_home_in_the_temporary_directory_are_real(tmp_path):
+    project, home = tmp_path / "tmp/project", tmp_path / "tmp/home"
+    (project / "uploads").mkdir(parents=True)
+    home.mkdir()
+    (project / "pyproject.toml").write_text('[tool.fencepost]\nallow-path = ["uploads"]')
+    (project / "test_it.py").write_text(IN_A_PROJECT)
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", f"--basetemp={tmp_path}/base"],
+        cwd=project,
+        env={"HOME": str(home), "TMPDIR": str(project.parent)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("driver", [psycopg, psycopg2], ids=["psycopg", "psycopg2"])
+def test_another_database_of_the_server_is_refused(fencepost_postgres, driver):
+    def query(**options):
+        with contextlib.closing(driver.connect(fencepost_postgres, **options)) as db:
+            db.cursor().execute("SELECT * FROM account")
+
+    def query_pooled():
+        pooled.cursor().execute("SELECT 1")
+
+    with psycopg.connect(fencepost_postgres) as db:
+        db.execute("CREATE TABLE account (balance int)")
+    with refused("the database postgres"):
+        fencepost.race(query, partial(query, dbname="postgres"))
+
+    server = current_database()._proxy.upstream
+    other = {"dbname": "postgres", "host": server.host, "port": server.port}
+    with contextlib.closing(driver.connect(fencepost_postgres, **other)) as pooled:
+        with refused("the database postgres"):
+            fencepost.race(query, query_pooled)
+        assert fencepost.race(query, query, reset=query_pooled, allow_hosts=[str(server)]).complete
