@@ -63,6 +63,8 @@ def _connect_to_read(sandbox: Sandbox, path: str, connect: Function, *arguments:
     existing = {name for (name,) in _names_in(uri)}
 
     def authorize(action: int, name: str | None, _detail: object, schema: str | None, _trigger: object) -> int:
+        if action == sqlite3.SQLITE_ATTACH and name:  # also for `VACUUM INTO`; `mode=ro` does not extend to that file
+            sandbox.check_database(name)
         changes_rows = action in _ROW_CHANGES and name != _SCHEMA_TABLE
         creates = action in _CREATIONS and name not in existing  # or it is a harmless `CREATE ... IF NOT EXISTS`
         if schema != "temp" and (changes_rows or creates or action in _OTHER_CHANGES):
