@@ -144,6 +144,7 @@ HARMS = {
     "attach": lambda real: run_sql(":memory:", "ATTACH ? AS other", f"{real}/new.db"),
     "attach by early name": attach_by_early_name,
     "vacuum": lambda real: run_sql(":memory:", f"VACUUM INTO '{real}/new.db'"),
+    "vacuum by early name": lambda real: through_early_name(real, f"VACUUM INTO '{real}/new.db'"),
 }
 
 
