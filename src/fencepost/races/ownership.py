@@ -65,9 +65,8 @@ class Surroundings:
         starts = [each.resolve() for each in starts]
         checkouts = [each for start in starts for each in _upwards(start) if _is_checkout(each)]
         self._project_file = next(filter(os.path.isfile, (each / _PROJECT_FILE for each in checkouts)), None)
-        # As it was when the process started: a test that points HOME at a temporary directory owns that.
-        home = Path(psutil.Process().environ().get("HOME", "/")).resolve()
-        self._real = {str(each) for each in (*starts, *checkouts, home) if Path(self.temporary) in each.parents}
+        real = map(str, (*starts, *checkouts, _first_home()))
+        self._real = {each for each in real if each.startswith(f"{self.temporary}/")}
 
     def is_temporary(self, real_path: str) -> bool:
         """A project or a home directory is not, even if it lies below the temporary directory."""
@@ -98,6 +97,12 @@ def _configured(file: Path, text: str) -> dict[Resource, list[str]]:
         names[resource] = list(map(str, value if isinstance(value, list | dict) else [value]))
     names[Resource.PATH] = [str(file.parent / os.path.expanduser(name)) for name in names[Resource.PATH]]
     return names
+
+
+@functools.cache
+def _first_home() -> str:
+    """Return HOME as it was when the process started. A test that points it at a temporary directory owns that."""
+    return os.path.realpath(psutil.Process().environ().get("HOME", "/"))
 
 
 def _upwards(directory: Path) -> tuple[Path, ...]:

@@ -152,8 +152,9 @@ class RaceSandbox(RunSandbox):
 
     # Files
 
-    def is_surely_own(self, _path: str) -> bool:
-        return False  # the test's directories may hold symbolic links
+    def is_surely_own(self, path: str) -> bool:
+        """The test's directories may hold symbolic links. But the path of its database, the usual one, is resolved."""
+        return path in self.permit.paths
 
     def may_change(self, real_path: str) -> bool:
         if self._surroundings.is_temporary(real_path) or super().may_change(real_path):
