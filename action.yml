@@ -8,7 +8,7 @@ branding:
 # Nothing in them is expanded: neither variables nor wildcards.
 inputs:
   files:
-    description: Paths of the check files. They are imported and run without a sandbox.
+    description: Paths of the check files. They are imported and run, so they must be trusted.
     required: true
   requirements:
     description: >-

@@ -147,6 +147,9 @@ def selects_checks(options: GateOptions) -> bool:
 
 def harness_targets(options: GateOptions) -> list[Target]:
     """Return the files that the harness applies to. A solution on a server must run only under the engine's guard."""
+    if options.block_network:
+        print("note: the harness cannot block the network, so only the engine runs", flush=True)
+        return []
     targets = []
     for target in selected_targets(options.worker, options.client):
         try:

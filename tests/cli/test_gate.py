@@ -152,7 +152,7 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
 
 
 @pytest.mark.slow
-def test_issue_is_short_and_names_a_standalone_reproducer_that_cleans_up(tmp_path):
+def test_issue_is_short_and_names_a_standalone_reproducer_that_leaves_one_directory(tmp_path):
     output = gate(tmp_path, f"{write_check_file(tmp_path, RACY)}::interleave[short]", "--issue").stdout
     issue = output.partition("verdict: invalid\n")[2]
     assert len(issue.splitlines()) < 130
@@ -163,7 +163,8 @@ def test_issue_is_short_and_names_a_standalone_reproducer_that_cleans_up(tmp_pat
     assert process.returncode == 1
     assert "with confirm_bug(" in issue
     assert "\n".join(written(tmp_path)["failures"][0]["program"]) in attachment.read_text()
-    assert list(tmp_path.rglob(EMBEDDED_PACKAGE)) == []
+    (directory,) = tmp_path.glob("reproducer-*")
+    assert all(directory in path.parents for name in (EMBEDDED_PACKAGE, "*.db") for path in tmp_path.rglob(name))
 
 
 @pytest.mark.slow

@@ -112,9 +112,9 @@ def test_a_keyword_matches_a_file_only_if_it_matches_no_check(keywords, techniqu
 @pytest.mark.slow
 def test_the_rerun_command_repeats_the_options(tmp_path):
     write_files(tmp_path, {"racy.py": RACY, "racy.answers.txt": "other answers\n"})
-    gate(tmp_path, "racy.py", "-k", "answers", "--strict", "--effort", 0.123456789, "--block-network")
+    gate(tmp_path, "racy.py", "-k", "answers", "--strict", "--effort", 0.123456789, "--allow-program", "git")
     command = written(tmp_path)["failures"][0]["again"]
-    assert "--block-network" in command
+    assert "--allow-program git" in command
     assert rerun_first_failure(tmp_path).returncode == 1
     assert written(tmp_path)["effort"] == 0.123456789
     assert written(tmp_path)["failures"][0]["again"] == command

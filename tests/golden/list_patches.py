@@ -18,10 +18,10 @@ from fencepost.base.patching import attributes
 # ruff: noqa: SLF001 - only this program needs to look into a patch, or to prepare a checkpoint without an examiner
 
 LIBRARIES = """
-    asyncpg cachelib celery.app.task click django.contrib.auth.hashers django.core.cache.backends.locmem
+    aiosqlite asyncpg cachelib celery.app.task click django.contrib.auth.hashers django.core.cache.backends.locmem
     django.core.cache.backends.memcached django.core.mail.backends.smtp django.test django_tasks.backends.immediate
-    dramatiq fakeredis flask httpx httpx2 huey pg8000 psycopg psycopg2 redis requests rq sqlalchemy.orm
-    starlette.applications unittest.mock valkey
+    dramatiq fakeredis flask httpx httpx2 huey multiprocessing.process pg8000 psycopg psycopg2 redis requests rq
+    sqlalchemy.orm starlette.applications unittest.mock valkey
 """
 IGNORED_PACKAGES = ("fencepost", "glob", "tempfile")
 """Which functions of ``os`` the last two keep in their classes depends on the version of Python."""
@@ -71,11 +71,13 @@ def import_libraries() -> None:
 
 
 def show_all(scratch: str) -> None:
+    from fencepost.races.sandbox import RaceSandbox
     from fencepost.races.side_channels import noting_side_channels
     from fencepost.sandbox.confinement import Confinement
     from fencepost.sandbox.entry import watching_process
     from fencepost.sandbox.listeners import Listeners
     from fencepost.sandbox.permit import Permit
+    from fencepost.sandbox.policy import Policy
     from fencepost.sandbox.runs import RunSandbox
     from fencepost.storage import guard
     from fencepost.storage.interception.django_client import DjangoClientInterceptor
@@ -95,6 +97,8 @@ def show_all(scratch: str) -> None:
         show("the guard")
     with Instruments().installed(), DjangoClientInterceptor().installed(), RedisInterceptor().installed():
         show("the interceptors of the gate")
+    with RaceSandbox(Policy()).watching():
+        show("the sandbox of a race")
     with noting_side_channels(actor_count=2):
         show("the side channels of a race")
     recorder = Recorder()

@@ -30,7 +30,7 @@ from fencepost.sandbox.listeners import Listeners
 # ruff: noqa: PLW0108 - a lambda gives the refusal a line to name
 # ruff: noqa: S603, S607 - the commands are constants
 
-pytestmark = pytest.mark.essential
+pytestmark = [pytest.mark.essential, pytest.mark.usefixtures("default_sandbox")]
 
 ACCOUNT = "CREATE TABLE account (balance); INSERT INTO account VALUES (100)"
 PAY = "UPDATE account SET balance = balance + 5"

@@ -130,7 +130,11 @@ def test_an_allowed_path_can_be_changed(sandboxed, tmp_path):
 
 @pytest.mark.parametrize("name", ["{}/shop.db", "{}/wal.db", "file:{}/wal.db?mode=ro", "file:{}/shop.db?mode=rw"])
 def test_a_database_can_be_read(sandboxed, real, name):
-    harmless = ["CREATE TABLE IF NOT EXISTS item (price)", "CREATE TEMP TABLE mine AS SELECT * FROM item"]
+    harmless = [
+        "PRAGMA journal_mode = WAL",
+        "CREATE TABLE IF NOT EXISTS item (price)",
+        "CREATE TEMP TABLE mine AS SELECT * FROM item",
+    ]
     with sandboxed():
         assert query(name.format(real), *harmless, "SELECT * FROM mine, json_each('[1]') LIMIT 1", uri=True)[0][0] == 7
 

@@ -89,6 +89,18 @@ def test_a_call_is_refused_although_it_swallows_the_error(project, server):
     assert f"mine.py:{LINE_OF_MORE}: the sandbox stops code that connects to 127.0.0.1:{server[1]}" in done.stdout
 
 
+def test_an_attached_database_can_be_read_but_not_changed(project, real):
+    attach = f"db.execute('ATTACH ? AS shop', ['{real}/shop.db']); "
+    write(project, attach + "assert db.execute('SELECT * FROM item').fetchall() == [(7,)]; db.execute('DETACH shop')")
+    assert check(project).returncode == 0
+    writes = {"shop.db": attach + "db.execute('DELETE FROM item')", "new": f"db.execute(\"VACUUM INTO '{real}/new'\")"}
+    for file, statement in writes.items():
+        write(project, swallowed(statement))
+        done = check(project)
+        assert done.returncode == 2
+        assert f"the SQLite database in the file {real}/{file}" in done.stdout
+
+
 def test_a_whole_worker_is_refused(project, real):
     (project / "mine.py").write_text(WORKER.format(action=f"os.remove('{real}/notes')"))
     done = check(project, technique="together")

@@ -14,8 +14,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import Self
+from typing import NoReturn, Self
 
+from fencepost.base.errors import ConfigError
 from fencepost.base.text import redact
 
 VARIABLE = "FENCEPOST_NOTICES"
@@ -71,6 +72,12 @@ def post(topic: Topic, text: str) -> None:
         finally:
             os.close(descriptor)
         _delivered.add((path, notice))
+
+
+def refuse(message: str) -> NoReturn:
+    """End the run with this message, and raise it as a ``ConfigError``."""
+    post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
+    raise ConfigError(message)
 
 
 def post_internal_error(error: BaseException, context: str) -> None:

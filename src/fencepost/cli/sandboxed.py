@@ -1,5 +1,6 @@
 """Provides the sandbox for the commands that call the user's code themselves, without a runner."""
 
+import atexit
 import contextlib
 import os
 import signal
@@ -48,12 +49,14 @@ def call_in_sandbox(function: Callable[[], ResultT], policy: Policy, locations: 
 
 def _call(function: Callable[[], object], environment: dict[str, str], pipe: Connection) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent gets Ctrl-C too, and then sends SIGTERM
+    atexit._clear()  # noqa: SLF001 - a fork ends without its exit handlers, so handle them as `multiprocessing` does
     os.environ.update(environment)
     guard.install_permanently()
     end_with_parent(signal.SIGTERM)
     try:
         result = function()
     finally:
+        atexit._run_exitfuncs()  # noqa: SLF001 - as above
         sys.stdout.flush()
     pipe.send(result)
 

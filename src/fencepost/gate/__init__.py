@@ -4,7 +4,7 @@ One check, such as ``fencepost gate check_inbox.py::kill[take]``, involves four 
 
 1. The *command* starts pytest with the plugin in ``plugin``. Each check is a test item, and they start by ``Priority``.
    This process never runs the code under test.
-2. The *runner* (``runner/server.py``) installs the guard, starts the storage, installs the interceptors, and imports
+2. The *runner* (``runner/server.py``) enters the sandbox, starts the storage, installs the interceptors, and imports
    the check file into a ``Target``. A fork runs its setup function, whose data then takes the place of the empty
    storage. The runner explores the model once, which yields *scenarios*: a state, the calls that lead there, and a call
    to make in it. If the file has no model, two baseline processes make the calls without faults, and their results are

@@ -25,13 +25,14 @@ from fencepost.base.callers import calling_line
 from fencepost.base.heap import instances_of
 from fencepost.base.host.descriptors import open_descriptors, path_of_descriptor
 from fencepost.base.patching.attributes import patched, set_in_c_class
-from fencepost.base.patching.builtins import audited_frame, like_builtin, with_capabilities_of
+from fencepost.base.patching.builtins import audited_frame, like_builtin
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination
 from fencepost.races.helpers import following_handoffs, works_for_actors
 from fencepost.races.ownership import OwnPostgres, Surroundings, own_databases
-from fencepost.sandbox.audit import Handlers, Sandbox, full_path, open_by_full_path, real_path
+from fencepost.sandbox.audit import Handlers, Sandbox, full_path, opening_by_full_path, real_path
 from fencepost.sandbox.confinement import Confinement
+from fencepost.sandbox.databases import Authorizer
 from fencepost.sandbox.diversion import diverter
 from fencepost.sandbox.endpoints import Endpoint, postgres_endpoints
 from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
@@ -40,10 +41,7 @@ from fencepost.sandbox.permit import Breach, Permit
 from fencepost.sandbox.policy import Policy, Resource
 from fencepost.sandbox.runs import RunSandbox
 from fencepost.schedules.executions import Inconclusive
-from fencepost.storage.sqlite.backend import STATEMENT_EVENT
-from fencepost.storage.sqlite.calls import SqliteCall
 from fencepost.storage.sqlite.connections import RoutedConnection, files_of
-from fencepost.storage.sqlite.statements import with_literals
 
 _ADVICE = {
     Resource.HOST: "replace the call with a fake",
@@ -58,15 +56,6 @@ _SOCKET: Any = next(each for each in socket.SocketType.__subclasses__() if each.
 
 _SQLITE_FILES = ("", "-journal", "-wal", "-shm")
 _SQLITE_HEADER = b"SQLite format 3\0"
-_OPENS_FILE = re.compile(
-    r"(?:\s|--[^\n]*\n|/\*.*?\*/)*+(?:ATTACH\b(?:\s*DATABASE\b)?(.+)\bAS\b|VACUUM\b.*?\bINTO\b(.+))",
-    re.IGNORECASE | re.DOTALL,
-)
-_READING_ACTIONS = (
-    *(sqlite3.SQLITE_SELECT, sqlite3.SQLITE_READ, sqlite3.SQLITE_FUNCTION, sqlite3.SQLITE_RECURSIVE),
-    *(sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT, sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_DETACH),
-)
-_STORED_PRAGMAS = ("application_id", "auto_vacuum", "journal_mode", "schema_version", "user_version")
 
 
 class _Insisted(BaseException):
@@ -104,9 +93,7 @@ class RaceSandbox(RunSandbox):
             stack.enter_context(patched_on_import("psycopg2.extensions", self._watching_psycopg2))
             stack.enter_context(patched_on_import("multiprocessing.process", self._watching_processes))
             if os.open is posix.open:  # or the test has replaced it
-                replacement = like_builtin(open_by_full_path)
-                stack.enter_context(with_capabilities_of(os.open, replacement))
-                stack.enter_context(patched(os, "open", replacement))
+                stack.enter_context(opening_by_full_path())
             stack.enter_context(patched(self, "_is_watching", value=True))
             try:
                 yield
@@ -120,7 +107,7 @@ class RaceSandbox(RunSandbox):
 
     def handlers(self) -> Handlers:
         forks = dict.fromkeys(["os.fork", "os.forkpty"], self._check_child)
-        return {**super().handlers(), **forks, STATEMENT_EVENT: self._on_statement}
+        return {**super().handlers(), **forks}
 
     def raise_if_refused(self) -> None:
         if self._refusal is not None:
@@ -188,7 +175,7 @@ class RaceSandbox(RunSandbox):
         for connection in instances_of(_sqlite3.Connection):
             with contextlib.suppress(sqlite3.Error):  # it is closed, or only its own thread can use it
                 if real := [path for path in files_of(connection) if path and not self.may_change(path)]:
-                    connection.set_authorizer(functools.partial(self._authorize, real[0]))
+                    connection.set_authorizer(Authorizer(self, {"main": real[0]}))
                     stack.callback(_remove_authorizer, connection)
 
     def _is_real_database(self, descriptor: int) -> bool:
@@ -203,40 +190,11 @@ class RaceSandbox(RunSandbox):
         @functools.wraps(connect)
         def connect_and_authorize(*arguments: Any, **options: Any) -> Any:
             connection = connect(*arguments, **options)
-            if self.applies() and not isinstance(connection, RoutedConnection):  # for that, see `_on_statement`
-                connection.set_authorizer(functools.partial(self._authorize, None))
+            if self.applies() and not isinstance(connection, RoutedConnection):  # that raises `STATEMENT_EVENT`
+                connection.set_authorizer(Authorizer(self))
             return connection
 
         return like_builtin(connect_and_authorize)
-
-    def _authorize(
-        self, real_file: str | None, action: int, name: str | None, value: str | None, schema: str | None, _: object
-    ) -> int:
-        """SQLite asks this as it compiles a statement, and takes an exception for a denial."""
-        if not self.applies():
-            return sqlite3.SQLITE_OK
-        if action == sqlite3.SQLITE_ATTACH:  # `VACUUM INTO` attaches its file, too
-            if name is None:
-                self.refuse(Breach("attaches an SQLite database by a parameter", advice="write the path as a literal"))
-            self.check_database(name)
-        if action == sqlite3.SQLITE_PRAGMA:
-            writes = value is not None and str(name).lower() in _STORED_PRAGMAS
-        else:  # a change of the schema has an action of its own, and some queries seem to update that table
-            writes = action not in _READING_ACTIONS and schema != "temp" and name != "sqlite_master"
-        if real_file and writes:
-            self.check_file(real_file, "changes the SQLite database in")
-        return sqlite3.SQLITE_OK
-
-    def _on_statement(self, call: SqliteCall) -> None:
-        """Unlike an authorizer, this knows the parameters, and leaves the user's own authorizer in place."""
-        if _OPENS_FILE.match(call.sql) and (found := _OPENS_FILE.match(with_literals(call.sql, call.parameters))):
-            expression = found[1] or found[2]
-            with contextlib.closing(_sqlite3.connect(":memory:")) as scratch:
-                try:
-                    (name,) = scratch.execute(f"SELECT {expression}").fetchone()
-                except sqlite3.Error:  # here, SQLite takes a bare name for a string
-                    name = expression.strip(' ";')
-            self.check_database(str(name))
 
     # Servers
 

@@ -1,15 +1,17 @@
 """The layer of the sandbox that sees what Python code is about to do."""
 
+import contextlib
 import os
 import posix
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
-from functools import partial
+from functools import partial, update_wrapper
 from typing import Any, NoReturn
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from fencepost.base.host.descriptors import path_of_descriptor
-from fencepost.base.patching.builtins import audit_hook
+from fencepost.base.patching.attributes import patched
+from fencepost.base.patching.builtins import audit_hook, like_builtin, with_capabilities_of
 from fencepost.drivers.files.calls import FileVerb
 from fencepost.drivers.files.events import ENTRY_EVENTS, FILE_EVENTS, file_events
 from fencepost.drivers.files.patch import ignoring_files
@@ -158,6 +160,14 @@ def full_path(path: Any, dir_fd: int | None = None) -> str:
 def open_by_full_path(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """Replaces ``os.open``, whose audit event lacks the ``dir_fd``."""
     return posix.open(path if dir_fd is None else full_path(path, dir_fd), flags, mode)
+
+
+@contextlib.contextmanager
+def opening_by_full_path() -> Iterator[None]:
+    """Use ``open_by_full_path`` within the context."""
+    replacement = like_builtin(update_wrapper(partial(open_by_full_path), os.open))
+    with with_capabilities_of(os.open, replacement), patched(os, "open", replacement):
+        yield
 
 
 def _is_real_directory(path: str) -> bool:

@@ -17,11 +17,9 @@ from pathlib import Path
 from typing import NoReturn
 
 from fencepost.base.callers import calling_line
-from fencepost.base.errors import ConfigError
-from fencepost.base.notices import Topic, post
-from fencepost.base.patching.attributes import hold_until_exit, patched_everywhere
-from fencepost.base.patching.builtins import like_builtin, with_capabilities_of
-from fencepost.sandbox.audit import open_by_full_path
+from fencepost.base.notices import refuse
+from fencepost.base.patching.attributes import hold_until_exit
+from fencepost.sandbox.audit import opening_by_full_path
 from fencepost.sandbox.confinement import Confinement
 from fencepost.sandbox.listeners import TABLE_BYTES, Listeners
 from fencepost.sandbox.logs import discarding_logs
@@ -81,18 +79,11 @@ def enter() -> RunSandbox:
 def watching_process(sandbox: RunSandbox) -> Iterator[None]:
     """Apply the layer in Python to a process that belongs to the run as a whole."""
     with (
-        _opening_by_full_path(),
+        opening_by_full_path(),
         saving_bytecode(sandbox),
         discarding_logs(sandbox),
         sandbox.watching(),
     ):
-        yield
-
-
-@contextlib.contextmanager
-def _opening_by_full_path() -> Iterator[None]:
-    replacement = like_builtin(functools.update_wrapper(functools.partial(open_by_full_path), os.open))
-    with with_capabilities_of(os.open, replacement), patched_everywhere({os.open: replacement}):
         yield
 
 
@@ -107,12 +98,6 @@ def _found(permit: Permit, shared: Path) -> None:
     (shared / "sitecustomize.py").write_text(startup, encoding="utf-8")
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(shared), os.environ.get("PYTHONPATH")]))
     tempfile.tempdir = permit.directory
-
-
-def refuse(message: str) -> NoReturn:
-    """End the run with this message, and raise it as a ``ConfigError``."""
-    post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
-    raise ConfigError(message)
 
 
 def refuse_breach(permit: Permit, breach: Breach) -> NoReturn:

@@ -34,12 +34,12 @@ class Listeners:
     def owns(self, endpoint: Endpoint, kind: int = socket.SOCK_STREAM) -> bool:
         if self.has_bound(endpoint, kind):
             return True
-        if not endpoint.is_unix and not endpoint.is_on_this_machine:
-            return False
-        is_listening = any(listener.covers(endpoint) for listener in self._listening_now(kind))
-        if is_listening and endpoint.port:
+        listeners = list(self._listening_now(kind))
+        if endpoint.port is None:
+            return endpoint in listeners
+        if any(listener.port == endpoint.port for listener in listeners):
             self.add(endpoint.port, kind)
-        return is_listening
+        return self.has_bound(endpoint, kind)
 
     def _listening_now(self, kind: int) -> Iterator[Endpoint]:
         try:

@@ -34,7 +34,7 @@ _SHARED_MEMORY = tuple(f"{kernel.SHARED_MEMORY}/{prefix}" for prefix in ("pym-",
 
 _PROCESS_PLUMBING = {"asyncio", "os", "psutil", "subprocess"}
 """The packages that start and signal processes for others."""
-_OWN_PACKAGES = {"fencepost", EMBEDDED_PACKAGE, "ctypes", "multiprocessing", "platform", "uuid"}
+_OWN_PACKAGES = {"fencepost", EMBEDDED_PACKAGE, "ctypes", "platform", "uuid"}
 """These choose the program themselves: a server, Python, or a tool such as ``ldconfig`` that describes the machine."""
 
 
@@ -58,7 +58,7 @@ class RunSandbox(Sandbox):
         """Is asked first about each connection, and may raise. The guard of databases replaces it."""
         self._root_pid = root_pid
         self._confinement = confinement
-        self._own_prefixes: tuple[str, ...] = (f"{permit.directory}/", *_SCRATCH)
+        self._own_prefixes: tuple[str, ...] = (*(f"{path}/" for path in (permit.directory, *permit.paths)), *_SCRATCH)
         self._names_by_address: dict[str, str] = {}
 
     @contextlib.contextmanager

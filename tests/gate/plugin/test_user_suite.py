@@ -54,11 +54,11 @@ def test_a_warning_is_shown_without_failing_the_test(tmp_path):
 
 
 @pytest.mark.integration
-def test_the_network_can_be_blocked_except_for_allowed_hosts(tmp_path):
+def test_the_network_is_blocked_except_for_allowed_hosts(tmp_path):
     with listener() as (allowed, _), listener() as (other, _):
         connect = f"for port in {allowed}, {other}: socket.create_connection(('127.0.0.1', port)).close()"
         (tmp_path / "mine.py").write_text(f"import socket\n{connect}\n{RACY}")
-        with pytest.raises(ConfigError, match=f"blocked a connection to 127.0.0.1:{other} "):
+        with pytest.raises(ConfigError, match=f"stops code that connects to 127.0.0.1:{other};"):
             fencepost.checks(tmp_path / "mine.py", allow_hosts=[f"127.0.0.1:{allowed}"], block_network=True)
 
 

@@ -178,7 +178,7 @@ def assert_reproduces(tmp_path_factory):
         assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
         empty_servers()
         source = "\n".join(standalone(result.finding.self_checking)).replace(str(REPRODUCER_PORT), str(redis.url.port))
-        assert not re.search(r"(from|import) fencepost|\bfencepost\.", source)
+        assert not re.search(r'(from|import) fencepost|(?<!")\bfencepost\.', source)
         process = subprocess.run(
             [sys.executable, "-I", "-"],
             input=source,  # with the PostgreSQL proxy, it is too long for an argument

@@ -13,11 +13,13 @@ from fencepost.base.notices import Topic
 from fencepost.findings.kinds import Kind
 from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, Runner, RunnerContext, RunSettings, Status
+from fencepost.sandbox.policy import Policy
 from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
 from tests.check_files import COUNTERS, RACY, run_check, run_checks, write_check_file
 from tests.cli.helpers import COMMAND, ROOT, gate
+from tests.storage.guard.support import REDIS_DELETE
 
 pytestmark = pytest.mark.integration
 
@@ -186,8 +188,7 @@ def test_effects_are_stubbed(tmp_path):
 
 
 @pytest.mark.essential
-def test_the_guard_refuses_a_connection_of_the_reproducer_without_losing_the_finding(tmp_path, monkeypatch):
-    monkeypatch.setenv("FENCEPOST_BLOCK_NETWORK", "1")
+def test_the_sandbox_refuses_a_connection_of_the_reproducer_without_losing_the_finding(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         connect = f"__import__('socket').create_connection({listener.getsockname()})"
         source = f"{ONE_CALL}def add(shop):\n    if _in_reproducer(): {connect}\n    return 2\n"
@@ -196,16 +197,17 @@ def test_the_guard_refuses_a_connection_of_the_reproducer_without_losing_the_fin
         with pytest.raises(BlockingIOError):
             listener.accept()
     assert reproduction is Reproduction.NOT_SHOWN
-    assert "blocked a connection" in detail
+    assert "the sandbox stops code that connects to" in detail
 
 
-def test_the_guard_warns_about_a_connection_of_the_reproducer(tmp_path):
+def test_a_warning_of_the_reproducer_reaches_the_user(tmp_path):
     notices = []
     with socket.create_server(("127.0.0.1", 0)) as listener:
         host, port = listener.getsockname()
-        connect = f"__import__('socket').create_connection({(host, port)})"
-        source = f"{IN_REPRODUCER}{ONE_CALL}def add(shop):\n    if _in_reproducer(): {connect}\n    return 2\n"
-        with Runner(write_check_file(tmp_path, source), None, RunnerContext(on_notice=notices.append)) as runner:
+        send = f"__import__('socket').create_connection({(host, port)}).sendall({REDIS_DELETE!r})"
+        source = f"{IN_REPRODUCER}{ONE_CALL}def add(shop):\n    if _in_reproducer(): {send}\n    return 2\n"
+        context = RunnerContext(policy=Policy.of(f"{host}:{port}"), on_notice=notices.append)
+        with Runner(write_check_file(tmp_path, source), None, context) as runner:
             assert verdict_of(runner.run(REPLAY)) == (Reproduction.CONFIRMED, "")
     assert [notice.topic for notice in notices if f":{port}" in notice.text] == [Topic.WARNING]
 

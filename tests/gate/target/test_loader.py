@@ -139,8 +139,9 @@ def assert_lost_update_is_reproduced(directory, file_name, import_path="."):
     process = gate(directory, f"{file_name}::interleave[short]", "--seed", 1)
     assert process.returncode == 1, process.stdout
     reproducer = "\n".join(written(directory)["failures"][0]["program"])
-    command = [sys.executable, "-c", f"import sys; sys.path.append({import_path!r})\n{reproducer}"]
-    process = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
+    source = f"import sys; sys.path.append({import_path!r})\n{reproducer}"
+    command = [sys.executable, "-"]
+    process = subprocess.run(command, input=source, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603 - our own
     assert process.returncode == 1, process.stderr
     assert process.stdout.endswith(" 1.0\n\nThis run showed the bug.\n"), reproducer
 

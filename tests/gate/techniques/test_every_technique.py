@@ -98,7 +98,7 @@ def test_a_technique_finds_its_bug(technique, tmp_path):
     results = list(run_technique(write_check_file(tmp_path, INBOX + BUGS[technique]), technique))
     failures = [result for result in results if result.status is Status.FAILED]
     assert failures
-    assert not re.search(r"(from|import) fencepost|\bfencepost\.", "\n".join(standalone(failures[0].reproducer)))
+    assert not re.search(r'(from|import) fencepost|(?<!")\bfencepost\.', "\n".join(standalone(failures[0].reproducer)))
 
 
 @pytest.mark.parametrize("technique", TECHNIQUES)

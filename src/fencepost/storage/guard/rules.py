@@ -9,18 +9,19 @@ import shlex
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from fencepost.base.callers import calling_line
-from fencepost.base.notices import Topic, post
+from fencepost.base.notices import Topic, post, refuse
 from fencepost.base.patching.attributes import patched
 from fencepost.base.text import add_secret
 from fencepost.sandbox.endpoints import Endpoint
-from fencepost.sandbox.entry import refuse
 from fencepost.sandbox.policy import Policy, Resource
-from fencepost.sandbox.runs import RunSandbox
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
+
+if TYPE_CHECKING:  # the command line imports this package even on a platform that the sandbox does not support
+    from fencepost.sandbox.runs import RunSandbox
 
 _STORAGE_OPTIONS = {ServerKind.POSTGRES: "postgresql", ServerKind.REDIS: "redis"}
 """The value of ``STORAGE`` with which a check file asks for each kind of server."""
@@ -33,7 +34,7 @@ ProxyStarter = Callable[[ServerURL], Endpoint]
 class _Installation:
     """Everything that the guard learns while it is installed."""
 
-    sandbox: RunSandbox
+    sandbox: "RunSandbox"
     storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     import_storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     owns_server: dict[ServerKind, bool] = field(default_factory=dict)
@@ -61,7 +62,7 @@ class Guard:
         self._start_proxy: ProxyStarter | None = None
         self._thread = _ThreadState()
 
-    def enforcing(self, sandbox: RunSandbox) -> contextlib.AbstractContextManager[None]:
+    def enforcing(self, sandbox: "RunSandbox") -> contextlib.AbstractContextManager[None]:
         """Decide for this sandbox within the context, starting without a storage. This patches no driver or socket."""
         return patched(self, "_installation", _Installation(sandbox))
 

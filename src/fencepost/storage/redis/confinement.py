@@ -10,8 +10,8 @@ from itertools import pairwise
 from typing import NoReturn
 
 from fencepost.base.callers import calling_line
+from fencepost.base.notices import refuse
 from fencepost.drivers.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
-from fencepost.sandbox.entry import refuse
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from fencepost.base.callers import calling_line
 from fencepost.base.errors import ConfigError
+from fencepost.base.notices import refuse
 from fencepost.base.text import add_secret
 from fencepost.drivers.resp import split_commands
-from fencepost.sandbox.entry import refuse
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.resources import Resources

@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from weakref import WeakValueDictionary
 
+from fencepost.sandbox.databases import OPENS_FILE, STATEMENT_EVENT
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.footprints import OPAQUE
 from fencepost.storage.sql.analyzer import Analyzer
@@ -23,9 +24,6 @@ from fencepost.storage.sqlite.responses import Responder, is_busy_error
 from fencepost.storage.sqlite.schema_changes import has_nothing_to_do, schema_version
 from fencepost.storage.sqlite.session import Attempt, SqliteSession
 from fencepost.storage.sqlite.statements import Classification, StatementKind, classify, with_literals
-
-STATEMENT_EVENT = "fencepost.sqlite.statement"
-"""An audit event with the ``SqliteCall``. Python has none for a statement, although ``ATTACH`` opens a file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +88,8 @@ class SqliteBackend(Backend, CallHandler):
         return session is not None and session.locks.is_unfinished(id(cursor))
 
     def executing(self, call: SqliteCall) -> AbstractContextManager[None]:
-        sys.audit(STATEMENT_EVENT, call)
+        if OPENS_FILE.match(call.sql):
+            sys.audit(STATEMENT_EVENT, call.connection, with_literals(call.sql, call.parameters))
         actor = current_actor()
         if actor is None or not is_open(call.connection):
             earlier: SqliteSession | None = call.connection.fencepost_session

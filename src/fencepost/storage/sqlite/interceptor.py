@@ -6,6 +6,7 @@ import ctypes
 import functools
 import re
 import sqlite3
+import sys
 import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -14,6 +15,7 @@ from fencepost.base.patching.attributes import patched
 from fencepost.drivers.sqlite import FACTORY_POSITION, patch_sqlite
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Statement
+from fencepost.sandbox.databases import OPENS_FILE, STATEMENT_EVENT
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.failpoints import Failpoint, FailpointKind, announce
 from fencepost.storage.interception.tracing import record
@@ -108,18 +110,23 @@ class SqliteInterceptor(Interceptor):
             watch = connection.fencepost_watch = Watch(has_own_timeout=_has_timeout(connection))
             # A subclass may override `execute`, and its `__init__` is still running, so call the base method.
             _sqlite3.Connection.execute(connection, f"PRAGMA busy_timeout = {self.lock_timeout_ms}").close()
-            # The callback gets a pointer: a reference would form a cycle, and keep an abandoned connection open.
-            callback = functools.partial(self._before_statement, database_pointer(connection), watch)
+            # A strong reference would form a cycle, and keep an abandoned connection open.
+            reference: weakref.ref[sqlite3.Connection] = weakref.ref(connection, self._watched.discard)
+            callback = functools.partial(self._before_statement, reference, database_pointer(connection), watch)
             connection.set_trace_callback(callback)
-            self._watched.add(weakref.ref(connection, self._watched.discard))
+            self._watched.add(reference)
             if is_shared:
                 self._shared.add(connection)
         if self._sql_follows_clock:
             follow_clock(connection, self._clock)
 
-    def _before_statement(self, database: ctypes.c_void_p, watch: Watch, statement: str) -> None:
+    def _before_statement(
+        self, connection: Callable[[], object], database: ctypes.c_void_p, watch: Watch, statement: str
+    ) -> None:
         if watch.is_muted:
             return
+        if OPENS_FILE.match(statement):
+            sys.audit(STATEMENT_EVENT, connection(), statement)
         # SQLite applies this pragma as it prepares the statement, so the library's own timeout is in force by now.
         # Replace it with Fencepost's timeout again.
         if "busy_timeout" in statement.lower():
