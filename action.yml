@@ -19,8 +19,8 @@ inputs:
     description: Additional options for `fencepost gate`, such as `--strict -k "kill or interleave"`.
     default: ""
   python-version:
-    description: The Python version for the checks, 3.11 or newer. Your other steps are not affected.
-    default: "3.13"
+    description: The Python version for the checks, 3.15 or newer. Your other steps are not affected.
+    default: "3.15"
   artifact:
     description: >-
       The name of the results artifact. In a matrix, the ID and the index of the job are appended, as in

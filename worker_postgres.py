@@ -291,7 +291,7 @@ def _make_tables(con: _Connection) -> None:
     while con.execute(there).fetchone() != (True,):
         try:
             con.execute(_SCHEMA)
-        except (psycopg.errors.UniqueViolation, psycopg.errors.DuplicateTable, psycopg.errors.DuplicateObject):
+        except psycopg.errors.UniqueViolation, psycopg.errors.DuplicateTable, psycopg.errors.DuplicateObject:
             continue
 
 

@@ -11,11 +11,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 from benchmarks.errors import BenchmarkError
-
-ResultT = TypeVar("ResultT")
 
 ROOT = Path(__file__).resolve().parents[1]
 PROJECTS = ROOT / "benchmarks" / "projects"
@@ -67,7 +65,7 @@ def run(command: Sequence[str | Path], directory: Path, environment: Mapping[str
         return Finished(seconds, status, output.read())
 
 
-def call(function: Callable[[], ResultT], launcher: Sequence[str] = ()) -> ResultT:
+def call[ResultT](function: Callable[[], ResultT], launcher: Sequence[str] = ()) -> ResultT:
     """Call a function in a new interpreter, and return its result. ``launcher`` precedes the interpreter's command."""
     with temporary_directory() as directory:
         exchange = directory / "call.pickle"  # not the command line, since the arguments may include a password

@@ -5,11 +5,8 @@ import shutil
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TypeVar
 
 from benchmarks.errors import BenchmarkError
-
-ResultT = TypeVar("ResultT")
 
 Cell = tuple[str, str]
 """The row and the column that a measurement belongs to."""
@@ -22,7 +19,7 @@ class Rounds:
     part: str
     count: int
 
-    def run(self, measurements: Mapping[Cell, Callable[[], ResultT]]) -> dict[Cell, list[ResultT]]:
+    def run[ResultT](self, measurements: Mapping[Cell, Callable[[], ResultT]]) -> dict[Cell, list[ResultT]]:
         """Call each measurement once in each round, so that a change in the machine's load affects them all.
 
         Every other round runs backward, so that no measurement always follows the same one.

@@ -33,7 +33,7 @@ class Figure:
             return number
         return f"{number} {f'±{self.spread:.0%}':>4}"
 
-    def ratio_to(self, other: "Figure") -> str:
+    def ratio_to(self, other: Figure) -> str:
         return f"{self.median / other.median:.2f}"
 
 

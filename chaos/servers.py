@@ -9,13 +9,11 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
-from typing import Any, TypeVar
+from typing import Any
 
 HOST = "127.0.0.1"
 SESSION_TIMEOUT_S = 5.0
 SHUTDOWN_POLL_S = 0.01  # socketserver can only poll for shutdown, by default twice a second
-
-_Server = TypeVar("_Server", bound=socketserver.TCPServer)
 
 
 class Receiver(socketserver.TCPServer):
@@ -71,7 +69,7 @@ class _SessionHandler(socketserver.StreamRequestHandler):
 
 
 @contextmanager
-def running(server: _Server) -> Iterator[_Server]:
+def running[ServerT: socketserver.TCPServer](server: ServerT) -> Iterator[ServerT]:
     """Serve requests in a thread until the block ends. It is unsafe to fork meanwhile."""
     with server:
         thread = threading.Thread(target=server.serve_forever, args=(SHUTDOWN_POLL_S,), daemon=True)

@@ -7,6 +7,8 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from functools import cache
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, ClassVar, Self
@@ -53,7 +55,8 @@ class Target(ABC):
         """Run the file as a new module. An ordinary import would leave a ``__pycache__`` next to it."""
         if str(self.file.parent) not in sys.path:  # it may import the modules next to it
             sys.path.append(str(self.file.parent))
-        module = ModuleType(f"{self.name}_under_test")
+        name = f"{self.name}_under_test"
+        module = module_from_spec(ModuleSpec(name, SourceFileLoader(name, str(self.file))))
         module.__file__ = str(self.file)
         sys.modules[module.__name__] = module  # dataclasses look their module up there
         code = _compiled(self.file, self.file.read_bytes())

@@ -73,7 +73,7 @@ class Trial:
             raise Failure(f"{call.operation}() {result}")
         try:
             return ast.literal_eval(result.text)
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             raise Failure(f"{call.operation}() {result}, which is no plain value") from None
 
     def _committed(self) -> State:

@@ -1,7 +1,6 @@
 """Check that each queue breaks exactly the guarantees that ``docs/findings/queues.md`` lists."""
 
 import re
-import sys
 from dataclasses import replace
 from importlib import metadata
 from pathlib import Path
@@ -16,7 +15,6 @@ ROW = re.compile(r"^\| \[(\S+) (\S+)\]\(\.\./\.\./examples/queues/(\w+\.py)\) \|
 """The package, its version, the file, and the guarantees that are broken without and with a race or a fault."""
 ROWS = ROW.findall(PAGE.read_text())
 SHIPPED = ["shipped_postgres.py", "shipped_sqlite.py"]
-NEED_PYTHON_3_12 = ["litequeue", "oban"]
 
 # This only ends a hang. On a busy machine, procrastinate takes more than 30 minutes.
 pytestmark = pytest.mark.timeout(3600)
@@ -37,8 +35,6 @@ def broken_guarantees(file):
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0])
 def test_a_published_queue_breaks_the_guarantees_in_the_table(row):
     package, version, file, *cells = row
-    if package in NEED_PYTHON_3_12 and sys.version_info < (3, 12):
-        pytest.skip(f"{package} {version} needs Python 3.12")
     if (installed := metadata.version(package)) != version:
         pytest.skip(f"{package} {installed} is installed")
     assert list(broken_guarantees(file)) == [set(re.findall(r"`([\w-]+)`", cell)) for cell in cells]

@@ -27,11 +27,11 @@ class History(NamedTuple):
     def jobs(self, *statuses: str) -> list[worker.Job]:
         return [job for job in self.state.jobs if job.status in statuses]
 
-    def at(self, *times: int) -> "History":
+    def at(self, *times: int) -> History:
         """Return the history after these readings of the clock. A call may have none, or several."""
         return History(self.state, times[-1], self.tickets) if times else self
 
-    def followed_by(self, state: Any) -> "History":
+    def followed_by(self, state: Any) -> History:
         leases = _current_tickets(state) if isinstance(state, worker.State) else []
         new_tickets = [ticket for ticket in leases if ticket not in self.tickets]
         return History(state, self.now_ms, (*new_tickets, *self.tickets))

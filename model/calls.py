@@ -63,7 +63,7 @@ class Call:
         text = self.operation if self is REOPEN else str(self.real())
         return f"{text}, to be killed at {self.killed_at}" if self.killed_at else text
 
-    def with_kill(self, hook: str | None) -> "Call":
+    def with_kill(self, hook: str | None) -> Call:
         return Call(self.operation, *self.arguments, killed_at=hook, made_at=self.made_at)
 
     def hooks(self, state: State) -> Mapping[str, bool]:
@@ -71,7 +71,7 @@ class Call:
         operation = OPERATIONS[self.operation]
         return operation.hooks_reached(state, *operation.apply(state, self.arguments))
 
-    def as_it_happens(self, state: State) -> "Call":
+    def as_it_happens(self, state: State) -> Call:
         """Return the call without its kill if it does not reach that hook in this state, as when it is refused."""
         return self.with_kill(None) if self.killed_at and not self.hooks(state) else self
 
@@ -97,7 +97,7 @@ class Call:
         """Yield the declaration of each argument that the call has, with its value."""
         return zip(OPERATIONS[self.operation].arguments, self.arguments, strict=False)
 
-    def with_only(self, ticket: Lease | None) -> "Call":
+    def with_only(self, ticket: Lease | None) -> Call:
         """Return the same call with this ticket in place of its ticket, or of its whole list of tickets."""
         values = list(self.arguments)
         for position, argument in enumerate(OPERATIONS[self.operation].arguments):

@@ -7,13 +7,9 @@ leads to a known node or to none, so a caller that checks edges misses none at t
 
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import Generic, TypeVar
-
-Node = TypeVar("Node", bound=Hashable)
-Edge = TypeVar("Edge")
 
 
-class Search(Generic[Node, Edge]):
+class Search[Node: Hashable, Edge]:
     """A search from ``start``. ``edges`` returns the edges of a node, and ``ends`` the nodes that follow an edge."""
 
     def __init__(

@@ -92,7 +92,7 @@ class Transition:
         if self.changes_state and isinstance(self.after, worker.State):
             self.jobs = JobChanges.between(self.before, self.after)
 
-    def repeated_after(self, history: History) -> "Transition":
+    def repeated_after(self, history: History) -> Transition:
         """Return the same transition after a history that differs only in its old tickets."""
         repeated = object.__new__(Transition)  # copy.copy would double the time of the model check
         repeated.__dict__ = {**self.__dict__, "history": history, "is_repeated": True}

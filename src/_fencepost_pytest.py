@@ -256,7 +256,7 @@ def fencepost_postgres() -> Iterator[str]:
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, None, None]:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None]:
     tests = [item for item in items if item.get_closest_marker("fencepost_replay")]
     if tests and (problem := _platform_problem()):
         for test in tests:

@@ -43,7 +43,7 @@ def main(argv: list[str] | None = None) -> int:
     return EXIT_FAILED if run_command(argv, escaped).failures else EXIT_PASSED
 
 
-def run_command(argv: list[str] | None, printable: Callable[[str], str]) -> "Report":
+def run_command(argv: list[str] | None, printable: Callable[[str], str]) -> Report:
     """Run the harness. Each line of the report passes through ``printable``."""
     options = parse_options(argv)
     print(f"seed {options.seed} (--seed {options.seed} repeats this run)", flush=True)
@@ -83,7 +83,7 @@ def output_to(file: Path) -> Iterator[None]:
             os.close(terminal)
 
 
-def run(harness: Harness, report: "Report") -> None:
+def run(harness: Harness, report: Report) -> None:
     for failure in harness.untestable_files():
         report.add(failure)
     if report.failures:

@@ -32,7 +32,7 @@ class Program:
     def load(cls, target: Target) -> Self:
         return cls(target, CALL_LOG.attach(target.load()))
 
-    def database(self, state: State, path: Path | None = None) -> closing["Database"]:
+    def database(self, state: State, path: Path | None = None) -> closing[Database]:
         """Open a database with these rows, for a ``with`` block."""
         return closing(Database(self, state, path))
 

@@ -2,8 +2,8 @@
 
 import ast
 import inspect
-import sys
 import textwrap
+from annotationlib import Format
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -67,12 +67,8 @@ def _public_functions(program: Program) -> Iterator[str]:
 
 def _parameter_names(function: Callable[..., object]) -> list[str]:
     """Return the names of the parameters, without evaluating annotations, which may be meant only for type checkers."""
-    options = {}
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
-
-        options["annotation_format"] = Format.STRING
-    return list(inspect.signature(function, **options).parameters)  # noqa: TID251 - the harness cannot import the engine
+    signature = inspect.signature(function, annotation_format=Format.STRING)  # noqa: TID251 - the engine may be absent
+    return list(signature.parameters)
 
 
 def _undeclared_parameter(operation: Operation, name: str, file: str) -> Undeclared:

@@ -14,7 +14,7 @@ from tests.package import MODULES, ROOT, top_level_imports_of
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 EXTRAS = PROJECT["optional-dependencies"]
-ALWAYS_THERE = sys.stdlib_module_names | {"annotationlib", "fencepost"}  # Python 3.14 added the former
+ALWAYS_THERE = sys.stdlib_module_names | {"fencepost"}
 
 OWN_EXTRA = re.compile(r"\.(?:\[(.*)\])?")
 INSTALL_COMMAND = re.compile(r"^pip install (.*)", re.MULTILINE)

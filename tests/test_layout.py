@@ -27,7 +27,7 @@ LINUX_ONLY = re.compile(
     r"""
     ^/proc\b | ^/dev/shm | LD_PRELOAD
     | ^(
-        prctl | memfd_create | waitid | pidfd_\w+ | epoll | eventfd | pipe2 | sched_getaffinity | fdatasync
+        prctl | memfd_create | pidfd_\w+ | epoll | eventfd | pipe2 | sched_getaffinity | fdatasync
         | F_OFD_\w+ | F_SETSIG | O_PATH | O_TMPFILE | ST_NOEXEC | TIOCOUTQ | RLIMIT_DATA
         | AF_NETLINK | MSG_NOSIGNAL | POLLRDHUP | SO_PEERCRED | SOCK_SEQPACKET
         | killpg | memory_maps | STATUS_SLEEPING

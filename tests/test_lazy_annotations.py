@@ -1,7 +1,4 @@
-"""An annotation can name a type that only a type checker imports. Since Python 3.14, it needs no quotes for that.
-
-The environments ``py3XX`` run this file, so it must stay quick, and need only the dependency group ``gate``.
-"""
+"""An annotation can name a type that only a type checker imports. It needs no quotes for that."""
 
 import functools
 import sqlite3
@@ -18,13 +15,10 @@ from fencepost.races.callbacks import takes_arguments
 from stateful_tests import omissions
 from tests.check_files import COUNTERS, write_check_file
 
-POSTPONE = "" if sys.version_info >= (3, 14) else "from __future__ import annotations\n"
-"""What a module must begin with, so that its annotations are not evaluated when it is imported."""
-
 
 def defined(source, **namespace):
     """Return the ``f`` that this source defines."""
-    exec(POSTPONE + source, namespace)  # noqa: S102 - our own code
+    exec(source, namespace)  # noqa: S102 - our own code
     return namespace["f"]
 
 
@@ -41,8 +35,7 @@ def test_an_annotation_without_a_value_is_its_text(annotation):
 
 def test_the_other_annotations_keep_their_values():
     signature = signature_of(defined("def f(count: int, amount: Decimal) -> int: pass"))
-    expected = "int" if POSTPONE else int
-    assert (signature.parameters["count"].annotation, signature.return_annotation) == (expected, expected)
+    assert (signature.parameters["count"].annotation, signature.return_annotation) == (int, int)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +80,7 @@ if typing.TYPE_CHECKING:
     from uuid import UUID
 def add(con: Unknown, key: int | UUID) -> Unknown: _add(con, key)
 """
-    with Runner(write_check_file(tmp_path, POSTPONE + COUNTERS + operation)) as runner:
+    with Runner(write_check_file(tmp_path, COUNTERS + operation)) as runner:
         assert runner.checks
 
 

@@ -2,12 +2,9 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-ResultT = TypeVar("ResultT")
 
 
-def eventually(condition: Callable[[], ResultT]) -> ResultT:
+def eventually[ResultT](condition: Callable[[], ResultT]) -> ResultT:
     """Return the first true result. Only the timeout of the test ends the wait otherwise."""
     while not (result := condition()):
         time.sleep(0.02)

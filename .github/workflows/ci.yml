@@ -19,30 +19,24 @@ concurrency:
 jobs:
   # Runs the README's two commands verbatim: the gate on worker.py and client.py, then the tests.
   test:
-    name: Python ${{ matrix.python }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: sudo apt-get update && sudo apt-get install --yes strace
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run -e gate
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run
       - run: .venv/bin/tox run -e docs
-      - run: .venv/bin/tox run -m platforms
+      - run: .venv/bin/tox run -e install
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-          name: results-${{ github.job }}-${{ matrix.python }}
-          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+                path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
           include-hidden-files: true
 
@@ -56,44 +50,32 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: sudo apt-get update && sudo apt-get install --yes strace pgbouncer
       - run: pip install tox-uv && tox run -e slow
 
-  # Python 3.11 has the fewest of the system's functions there, and 3.14 has other bytecode for a lock.
   macos:
-    name: macOS, Python ${{ matrix.python }}
     runs-on: macos-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.14"]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: pip install tox-uv && tox run -e macos
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-          name: results-${{ github.job }}-${{ matrix.python }}
-          path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
+                path: fencepost-results # has the regression tests, and the databases of failed chaos experiments
           if-no-files-found: ignore
           include-hidden-files: true
 
   # Uses the action as another repository would.
   action:
-    name: Action on Python ${{ matrix.python }}
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.14"]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -102,7 +84,6 @@ jobs:
         with:
           files: examples/inbox.py
           arguments: -k "kill or interleave"
-          python-version: ${{ matrix.python }}
 
   # Installs each extra alone. The newest dependencies are not pinned, so they must not fail a pull request.
   dependencies:
@@ -115,7 +96,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: pip install tox-uv && tox run -e lowest
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: tox run -e extras
@@ -131,7 +112,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: pip install tox-uv && tox run -e browser
 
   # The deep gate, an hour of fault injection, and then the full mutation tests.
@@ -145,7 +126,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: sudo apt-get update && sudo apt-get install --yes strace
       - run: pip install tox-uv && tox run -e gate -- --effort 5
       - run: pip install . && fencepost chaos worker.py --minutes 30 && fencepost chaos client.py --minutes 30

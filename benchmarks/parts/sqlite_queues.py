@@ -1,7 +1,6 @@
 """Compares the time per job of ``worker.py`` with that of other queues on SQLite, at the same durability."""
 
 import os
-import sys
 from functools import partial
 from pathlib import Path
 
@@ -20,7 +19,7 @@ BASELINE = "three bare commits"
 QUEUES = {
     BASELINE: Queue(OWN / "bare.py"),
     "worker.py": Queue(OWN / "shipped.py"),
-    "litequeue": Queue(EXAMPLES / ("litequeue.py" if sys.version_info >= (3, 12) else "litequeue_0_9.py")),
+    "litequeue": Queue(EXAMPLES / "litequeue.py"),
     "persist-queue": Queue(EXAMPLES / "persist_queue.py"),
     "huey, which has no ack": Queue(EXAMPLES / "huey.py", operations=("put", "claim")),
 }

@@ -1,4 +1,4 @@
-"""litequeue 0.14, for Python 3.12 and newer. A separate sweep requeues expired messages."""
+"""litequeue 0.14. A separate sweep requeues expired messages."""
 
 from litequeue import LiteQueue, Message
 

@@ -1,6 +1,5 @@
 """The stacks of other threads are read safely."""
 
-import gc
 import subprocess
 import sys
 import weakref
@@ -10,12 +9,6 @@ import pytest
 from fencepost.base.call_sites import current_frames
 
 pytestmark = pytest.mark.unit
-
-
-def test_the_garbage_collector_is_off_only_while_the_frames_are_read(monkeypatch):
-    monkeypatch.setattr(sys, "_current_frames", lambda: {"collects": gc.isenabled()})
-    assert current_frames() == {"collects": False}
-    assert gc.isenabled()
 
 
 def test_the_frames_do_not_keep_local_variables_alive():

@@ -47,7 +47,7 @@ def gate(directory: Path, *arguments: object) -> subprocess.CompletedProcess[str
     return fencepost(directory, "gate", "-n1", *arguments)
 
 
-def start_interruptible(directory: Path, *arguments: object) -> "subprocess.Popen[str]":
+def start_interruptible(directory: Path, *arguments: object) -> subprocess.Popen[str]:
     """Start ``fencepost`` with its stdout in a pipe, such that SIGINT interrupts it."""
     return subprocess.Popen(  # noqa: S603 - our own command
         [*COMMAND, *map(str, arguments)],

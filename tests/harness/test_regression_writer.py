@@ -1,7 +1,6 @@
 """A mismatch has few calls, and is written as a test that fails on the bug, passes after the fix, and passes ruff."""
 
 import ast
-import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -12,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.targets import PROJECT_ROOT, Client, Worker
+from fencepost.gate.target.source import module_at
 from model import worker as model
 from model.calls import REOPEN, Call, literal
 from model.comparison import Model
@@ -32,7 +32,7 @@ def load_mutant(target, name, directory):
 
 
 def run_test_in(file, *fixtures):
-    (test,) = [value for name, value in runpy.run_path(str(file)).items() if name.startswith("test_")]
+    (test,) = [value for name, value in vars(module_at(file, file.stem)).items() if name.startswith("test_")]
     test(*fixtures)
 
 

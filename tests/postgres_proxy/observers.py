@@ -65,7 +65,7 @@ class BlockingAsyncpg:
             self._runner.close()
             raise
 
-    def cursor(self) -> "BlockingAsyncpg":
+    def cursor(self) -> BlockingAsyncpg:
         return self
 
     def execute(self, sql: str, parameters: tuple[object, ...] = ()) -> None:

@@ -27,7 +27,6 @@ NOBODY = 65534
 STARTUP = b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0"
 AUTHENTICATION_OK = b"R\0\0\0\x08\0\0\0\0"
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
-forks = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 
 
 def setting(admin, name):
@@ -72,7 +71,6 @@ def first_response(address, user_id):
 
 
 @needs_root
-@forks
 @pytest.mark.parametrize(("tcp", "refusal"), [(True, b"only the user who started it"), (False, b"PermissionError")])
 def test_another_user_does_not_get_in(tcp, refusal, trusting_server):
     with PostgresProxy(trusting_server, tcp=tcp) as proxy:

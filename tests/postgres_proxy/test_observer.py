@@ -201,7 +201,6 @@ def test_patches_of_sockets_do_not_see_the_proxy(url):
     assert packets == []
 
 
-@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 def test_a_fork_has_no_sockets_of_the_proxy_and_can_start_its_own(direct_url, url, proxy):
     with psycopg.connect(url) as connection:
         (session,) = proxy.sessions

@@ -85,7 +85,7 @@ class Project:
         """Return a report in JSON, or an empty dict if the run has not written it."""
         try:
             return json.loads((self.directory / RESULTS / name).read_text())
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return {}
 
 

@@ -4,14 +4,12 @@ This runs for every statement, and also while a profiler counts the C functions 
 function outside this module: the profiler would take that for a part of the call.
 """
 
-import functools
 import gc
-import operator
 import os
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from types import FrameType, ModuleType, TracebackType
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
 INSTALLED_PACKAGES = "-packages" + os.sep
@@ -53,7 +51,6 @@ _is_under_test_by_path: dict[str, bool] = {}
 def call_stack(frame: FrameType | None = None) -> CallStack:
     """Return the call sites that led to this frame, by default to the caller."""
     sites = []
-    is_own_stack = frame is None
     frame = frame or sys._getframe(1)  # noqa: SLF001 - documented
     while frame is not None:
         # Reading ``f_code`` calls every audit hook, so first rule out the modules that are known not to matter.
@@ -63,15 +60,15 @@ def call_stack(frame: FrameType | None = None) -> CallStack:
             sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
         elif sites and namespace.get("__package__") == "fencepost.gate.engine":
             break  # the engine made this call, and any code under test further out belongs to another one
-        frame = frame.f_back if is_own_stack else _without_collector(getattr, frame, "f_back")
+        frame = frame.f_back
     return tuple(sites)
 
 
 def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
-    """Yield a frame and its callers. Unlike ``traceback.walk_stack``, this is safe while their thread runs."""
+    """Yield a frame and its callers."""
     while frame is not None:
         yield frame
-        frame = _without_collector(getattr, frame, "f_back")
+        frame = frame.f_back
 
 
 def raising_stack(error: BaseException) -> CallStack:
@@ -136,7 +133,7 @@ def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
         if type(awaitable).__name__ in ASYNC_GENERATOR_STEPS:
             awaitable = gc.get_referents(awaitable)[0]  # it has no attribute for its generator
         for frame_attribute, awaited_attribute in AWAITABLE_ATTRIBUTES:
-            if frame := _without_collector(getattr, awaitable, frame_attribute, None):
+            if frame := getattr(awaitable, frame_attribute, None):
                 yield frame
                 awaitable = getattr(awaitable, awaited_attribute, None)
                 break
@@ -146,23 +143,4 @@ def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
 
 def current_frames() -> dict[int, FrameType]:
     """Return the innermost frame of each thread, as ``sys._current_frames`` does."""
-    return _without_collector(sys._current_frames)  # type: ignore[no-any-return]  # noqa: SLF001 - documented
-
-
-def _without_collector(function: Callable[..., object], *arguments: object) -> Any:
-    """Call a built-in function that returns frames of another thread, and keep the garbage collector out of it.
-
-    Python 3.11 creates a frame object on demand, and may collect garbage at that moment. A finalizer then lets the
-    other thread run and return, so that the new object points to freed memory. ``sys._current_frames`` can also
-    deadlock: https://github.com/python/cpython/issues/106883
-    """
-    # One instruction makes all three calls, so that no other thread can enable the collector in between.
-    calls: list[Callable[[], object]] = [gc.isenabled, gc.disable, functools.partial(function, *arguments)]
-    results: list[Any] = []
-    try:
-        results.extend(map(operator.call, calls))
-    finally:
-        if results and results[0]:
-            gc.enable()
-    # The frames may include this one. In a variable, they would form a cycle that keeps the cursors of callers alive.
-    return results.pop()
+    return sys._current_frames()  # noqa: SLF001 - documented

@@ -8,16 +8,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 from types import FunctionType
-from typing import TypeVar
-
-FunctionT = TypeVar("FunctionT", bound=Callable[..., object])
 
 _BUSY_RESULTS = "__fencepost_busy__"
 _IS_SETUP = "__fencepost_setup__"
 _IS_INVARIANT = "__fencepost_invariant__"
 
 
-def setup(function: FunctionT, /) -> FunctionT:
+def setup[FunctionT: Callable[..., object]](function: FunctionT, /) -> FunctionT:
     """Declare the function that fills the storage once, without faults, before all checks. It is not an operation.
 
     It receives the same path or URL as ``open``. Only what it stores is kept, since it runs in a process of its own::
@@ -39,7 +36,7 @@ def is_setup(value: object) -> bool:
     return type(value) is FunctionType and _IS_SETUP in vars(value)
 
 
-def invariant(function: FunctionT, /) -> FunctionT:
+def invariant[FunctionT: Callable[..., object]](function: FunctionT, /) -> FunctionT:
     """Declare, in a conftest.py, what ``pytest --fencepost`` checks after each schedule and each crash.
 
     The function reads through the project's ORM, and fails by returning False or with an assertion. With SQLAlchemy, it
@@ -61,7 +58,7 @@ def is_invariant(value: object) -> bool:
     return type(value) is FunctionType and _IS_INVARIANT in vars(value)  # as in `is_setup`
 
 
-def busy(*results: object) -> Callable[[FunctionT], FunctionT]:
+def busy[FunctionT: Callable[..., object]](*results: object) -> Callable[[FunctionT], FunctionT]:
     """Declare the results, or the exception classes, by which an operation says "busy, nothing done".
 
     The operation may then return one of these results whenever another client is active, if it changes nothing::

@@ -1,13 +1,13 @@
 """Reads the signatures of functions, whatever their annotations name.
 
-Since Python 3.14, an annotation is evaluated only when something asks for it, so it can name a type that is imported
-only for type checkers. ``inspect.signature`` does ask, and then raises ``NameError``.
+An annotation is evaluated only when something asks for it, so it can name a type that is imported only for type
+checkers. ``inspect.signature`` does ask, and then raises ``NameError``.
 """
 
 import contextlib
 import functools
 import inspect
-import sys
+from annotationlib import Format
 from collections.abc import Callable
 from typing import ForwardRef, get_args
 
@@ -18,16 +18,12 @@ def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True
     Raise ``ValueError`` if there is no signature, as for some builtins.
     """
     read = functools.partial(inspect.signature, function, follow_wrapped=follow_wrapped)  # noqa: TID251 - the one use
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - new in Python 3.14
-
-        with contextlib.suppress(Exception):  # an annotation can be any expression
-            return read()
-        quoted = read(annotation_format=Format.STRING)
-        with contextlib.suppress(Exception):  # this format forgives an unknown name, but no other error
-            return _merged(read(annotation_format=Format.FORWARDREF), quoted)
-        return quoted
-    return read()
+    with contextlib.suppress(Exception):  # an annotation can be any expression
+        return read()
+    quoted = read(annotation_format=Format.STRING)
+    with contextlib.suppress(Exception):  # this format forgives an unknown name, but no other error
+        return _merged(read(annotation_format=Format.FORWARDREF), quoted)
+    return quoted
 
 
 def _merged(evaluated: inspect.Signature, quoted: inspect.Signature) -> inspect.Signature:

@@ -32,7 +32,7 @@ class ProjectConfig:
     defaults: Mapping[str, object] = field(default_factory=dict)
     """The values of options, by their ``dest`` in argparse."""
 
-    def shared(self) -> "ProjectConfig":
+    def shared(self) -> ProjectConfig:
         """Return the part that also applies to commands other than ``gate``."""
         return ProjectConfig(defaults={key: value for key, value in self.defaults.items() if key in SHARED_KEYS})
 

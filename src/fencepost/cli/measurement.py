@@ -44,7 +44,7 @@ class Measurement:
     requested_pragmas: Mapping[str, str] = field(default_factory=dict)
     """The values that the library itself tried to set for the pinned pragmas."""
 
-    def extend(self, other: "Measurement") -> None:
+    def extend(self, other: Measurement) -> None:
         for operation, durations in other.microseconds.items():
             self.microseconds.setdefault(operation, []).extend(durations)
         self.requested_pragmas = other.requested_pragmas

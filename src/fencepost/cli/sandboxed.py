@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable, Iterable
 from functools import partial
 from multiprocessing.connection import Connection
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import end_with_parent
@@ -19,10 +19,8 @@ from fencepost.gate.runner.sandbox_host import SandboxHost, hints_at_sandbox
 from fencepost.sandbox.policy import Policy
 from fencepost.storage import guard
 
-ResultT = TypeVar("ResultT")
 
-
-def call_in_sandbox(function: Callable[[], ResultT], policy: Policy, locations: Iterable[str] = ()) -> ResultT:
+def call_in_sandbox[ResultT](function: Callable[[], ResultT], policy: Policy, locations: Iterable[str] = ()) -> ResultT:
     """Call a function in a fork, since no process can leave the sandbox. Its result must not be None.
 
     Print the warnings of the run, and raise ``ConfigError`` if anything is refused. See ``SandboxHost`` for the rest.

@@ -67,7 +67,7 @@ def intercept_packets(hook: Callable[[Packet], bool]) -> Iterator[None]:
     with (
         patched(socket.socket, "send", intercepted(original_send)),
         patched(socket.socket, "sendall", intercepted(socket.socket.sendall)),
-        patched(socket.socket, "sendmsg", sendmsg),  # asyncio uses it from Python 3.12 on
+        patched(socket.socket, "sendmsg", sendmsg),  # asyncio uses it
     ):
         yield
 

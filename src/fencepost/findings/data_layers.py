@@ -17,7 +17,7 @@ class DataLayer(StrEnum):
     DJANGO = "django"
     SQLALCHEMY = "sqlalchemy"
 
-    def with_orm(self, stack: CallStack) -> "DataLayer":
+    def with_orm(self, stack: CallStack) -> DataLayer:
         """Return the ORM that the modules in this stack use, in place of PostgreSQL.
 
         SQLite stays as it is, because the row locks of both ORMs do nothing there.

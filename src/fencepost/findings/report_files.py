@@ -37,7 +37,7 @@ def require_replaceable(path: Path, is_report: Callable[[str], bool], option: st
         return
     try:
         is_ours = path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8")))
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         is_ours = False
     if not is_ours:
         advice = f"move that file, or give another directory with {option}"

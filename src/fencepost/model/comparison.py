@@ -103,5 +103,5 @@ def same_result(actual: Any, expected: Any) -> bool:
             return False
         return all(same_result(value, expected[key]) for key, value in actual.items())
     if isinstance(actual, list | tuple):
-        return len(actual) == len(expected) and all(map(same_result, actual, expected))
+        return len(actual) == len(expected) and all(map(same_result, actual, expected, strict=True))
     return bool(actual == expected)

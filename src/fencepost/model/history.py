@@ -57,7 +57,7 @@ class Operation:
         """Whether the client had no handle yet, and the call got no further than ``open``."""
         return self.trace is not None and self.trace.stopped_in_open
 
-    def timed(self, start: float, end: float, *, contended: bool) -> "Operation":
+    def timed(self, start: float, end: float, *, contended: bool) -> Operation:
         """Return a copy with these times. ``dataclasses.replace`` would be too slow for the engine's hottest path."""
         return Operation(self.call, self.result, self.client, start, end, contended, self.trace, self.seconds)
 

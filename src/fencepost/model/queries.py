@@ -5,13 +5,11 @@ They are functions, not methods, because a new public name on ``Model`` could co
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.model.base import WAIT, Call, Model, Step
 from fencepost.model.comparison import AnyAnswer
 from fencepost.model.conventions import Conventions
-
-T = TypeVar("T")
 
 _USUAL_CONVENTIONS = Conventions()
 
@@ -89,7 +87,7 @@ def allowed_in_any_order(model: Model, state: Any, sequences: Sequence[Sequence[
     return True
 
 
-def first_by_repr(values: Collection[T]) -> T:
+def first_by_repr[T](values: Collection[T]) -> T:
     """Pick one of several states or views, independently of the order in which a set happens to hold them."""
     if len(values) == 1:  # the repr of a state is expensive, so avoid it in the usual case
         return next(iter(values))

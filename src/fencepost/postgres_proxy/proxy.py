@@ -27,7 +27,7 @@ from fencepost.postgres_proxy.sockets import PROXY_SOCKETS
 PROXY_THREAD_NAME = "fencepost proxy"
 MAX_SOCKET_DIRECTORY_BYTES = 69  # the whole path of a Unix socket must fit into 103 on macOS
 CANCELLING_CLASSES = (("psycopg", "BaseConnection"), ("psycopg2.extensions", "connection"))
-OPEN_PROXIES: "weakref.WeakSet[PostgresProxy]" = weakref.WeakSet()
+OPEN_PROXIES: weakref.WeakSet[PostgresProxy] = weakref.WeakSet()
 
 
 class PostgresProxy:

@@ -73,7 +73,7 @@ class RelayOwner(Protocol):
 class ConnectionRelay:
     """Serves one client, one exchange at a time."""
 
-    def __init__(self, proxy: RelayOwner, client: socket.socket, on_close: Callable[["ConnectionRelay"], None]) -> None:
+    def __init__(self, proxy: RelayOwner, client: socket.socket, on_close: Callable[[ConnectionRelay], None]) -> None:
         self.session = ProxySession(client, proxy.upstream, lambda: on_close(self))
         self._proxy = proxy
         self._is_announced = False

@@ -52,11 +52,6 @@ def watch_effects(effects: Collection[Any], on_call: Callable[[str, Arguments], 
     def watcher(name: str) -> Callable[[Arguments], None]:
         def watch(arguments: Arguments) -> None:
             profiler = sys.getprofile()
-            if profiler is None:
-                # There is nothing to turn off. Effects may run in several threads, and Python 3.11 can raise
-                # ``RuntimeError`` if two of them call ``setprofile`` at once.
-                on_call(name, arguments)
-                return
             sys.setprofile(None)  # it numbers the moments, which must not depend on what ``on_call`` does
             try:
                 on_call(name, arguments)

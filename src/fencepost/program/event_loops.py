@@ -77,7 +77,7 @@ def delay_results(loop: Any, pause_s: float) -> None:
     def run_in_executor(*arguments: Any, **options: Any) -> Any:
         future = type(loop).run_in_executor(loop, *arguments, **options)
         if future.done():
-            # Since Python 3.14, a quick thread yields a finished future. Awaiting that would not suspend the caller,
+            # A quick thread yields a finished future. Awaiting that would not suspend the caller,
             # so wrap it in a task.
             return loop.create_task(asyncio.wait_for(future, None))
         return future

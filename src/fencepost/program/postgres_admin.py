@@ -17,14 +17,14 @@ Object ids below 16384 belong to PostgreSQL itself.
 """
 
 
-def own_connection(address: str, **options: Any) -> "psycopg.Connection[Any]":
+def own_connection(address: str, **options: Any) -> psycopg.Connection[Any]:
     """Connect in UTF-8. The default is the encoding of the database, and for SQL_ASCII, psycopg would return bytes."""
     import psycopg  # noqa: PLC0415 - the code under test may use another driver
 
     return psycopg.connect(address, client_encoding="UTF8", **options)
 
 
-def while_read(mode: str = "ACCESS SHARE", *, address: str) -> "psycopg.Connection[Any]":
+def while_read(mode: str = "ACCESS SHARE", *, address: str) -> psycopg.Connection[Any]:
     """Lock all tables in this mode from another connection. Use the result as a context, which releases the locks."""
     connection = own_connection(address)
     lock_all_tables(connection, f"{mode} MODE")
@@ -55,7 +55,7 @@ def other_sessions(address: str) -> list[tuple[str, str]]:
         ).fetchall()
 
 
-def relation_names(connection: "psycopg.Connection[Any]", relkind: str) -> list[str]:
+def relation_names(connection: psycopg.Connection[Any], relkind: str) -> list[str]:
     """Return the quoted names of the user's tables (``r``), sequences (``S``) or materialized views (``m``)."""
     rows = connection.execute(  # PostgreSQL's own objects have OIDs below 16384
         """SELECT format('%%I.%%I', nspname, relname) FROM pg_class JOIN pg_namespace ON relnamespace = pg_namespace.oid
@@ -65,7 +65,7 @@ def relation_names(connection: "psycopg.Connection[Any]", relkind: str) -> list[
     return [name for (name,) in rows]
 
 
-def lock_all_tables(connection: "psycopg.Connection[Any]", mode: str) -> None:
+def lock_all_tables(connection: psycopg.Connection[Any], mode: str) -> None:
     """Lock all tables until the transaction ends. ``mode`` is the SQL after ``IN``, such as "EXCLUSIVE MODE NOWAIT"."""
     if tables := relation_names(connection, "r"):
         connection.execute(f"LOCK {', '.join(tables)} IN {mode}")

@@ -18,5 +18,5 @@ def signal_at_moment(call: Callable[[], object], moment: MomentMatcher, signal_n
     """Run ``call``, and deliver the signal at this moment. Return whether the call got that far."""
     try:
         return at_moment(call, moment, lambda: signal.raise_signal(signal_number))
-    except (KeyboardInterrupt, SystemExit):  # what handlers of SIGINT and SIGTERM raise
+    except KeyboardInterrupt, SystemExit:  # what handlers of SIGINT and SIGTERM raise
         return True

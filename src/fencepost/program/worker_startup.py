@@ -12,6 +12,7 @@ import os
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import AbstractContextManager
+from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
@@ -90,9 +91,9 @@ def import_check_file(path: str, package: str | None) -> ModuleType:
         raise ImportError(f"{path} is not a Python file")
     module = importlib.util.module_from_spec(spec)
     sys.modules[spec.name] = module
-    if package:
-        module.__package__ = package  # for relative imports
-        module.__spec__ = None  # Python warns if the spec names another package
+    if package:  # for relative imports
+        module.__package__ = package
+        module.__spec__ = ModuleSpec(f"{package}.{spec.name}", spec.loader, origin=spec.origin)
     spec.loader.exec_module(module)
     return module
 

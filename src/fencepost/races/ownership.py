@@ -30,7 +30,7 @@ class OwnPostgres:
     server: Endpoint
 
     @classmethod
-    def behind(cls, proxy: PostgresProxy, name: str) -> "OwnPostgres":
+    def behind(cls, proxy: PostgresProxy, name: str) -> OwnPostgres:
         return cls(name, *(Endpoint.of_postgres(each.host, each.port) for each in (proxy.address, proxy.upstream)))
 
 

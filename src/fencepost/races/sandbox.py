@@ -97,7 +97,7 @@ class RaceSandbox(RunSandbox):
             stack.enter_context(patched(self, "_is_watching", value=True))
             try:
                 yield
-            except (Exception, _Insisted):
+            except Exception, _Insisted:
                 self.raise_if_refused()
                 raise
         self.raise_if_refused()
@@ -206,7 +206,7 @@ class RaceSandbox(RunSandbox):
     def on_send(self, sender: Any, address: object) -> None:
         try:
             super().on_send(sender, address)
-        except (Inconclusive, _Insisted):
+        except Inconclusive, _Insisted:
             if sender.type == socket.SOCK_STREAM:
                 sender.close()  # libraries do that only after an OSError, and the ResourceWarning could fail a test
             raise

@@ -103,7 +103,7 @@ def _decoded(value: object) -> object:
     if isinstance(value, str) and value.startswith(("{", "[")):
         try:
             return json.loads(value, parse_float=str)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return value
     return value
 

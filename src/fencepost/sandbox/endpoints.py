@@ -75,7 +75,7 @@ class Endpoint:
             return True
         return any(Endpoint(name).covers(self) for name in ("localhost", socket.gethostname()))
 
-    def covers(self, other: "Endpoint") -> bool:
+    def covers(self, other: Endpoint) -> bool:
         """Return whether ``other`` is this endpoint, perhaps under another name, or a part of it.
 
         An endpoint without a port covers all ports of its host, and a directory covers all sockets in it.
@@ -92,7 +92,7 @@ def _addresses(host: str) -> frozenset[object]:
     """Return the name of a host and all of its IP addresses."""
     try:
         found = _resolve(host, None, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         found = []
     addresses = [socket_address[0] for *_, socket_address in found]
     return frozenset([host.lower(), *addresses])

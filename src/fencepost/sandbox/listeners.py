@@ -49,10 +49,8 @@ class Listeners:
         with contextlib.suppress(psutil.NoSuchProcess):  # a daemon may outlive the run
             root = psutil.Process(self._root_pid)
             for process in (root, *root.children(recursive=True)):
-                # psutil 6 renamed this method, and warns about the old name.
-                connections = getattr(process, "net_connections" if psutil.version_info >= (6,) else "connections")
                 with contextlib.suppress(psutil.Error, OSError):  # it has ended
-                    for each in connections("all"):
+                    for each in process.net_connections("all"):
                         is_server = each.type == kind and not each.raddr
                         if is_server and (endpoint := Endpoint.of_socket(each.laddr)):
                             yield endpoint

@@ -23,13 +23,13 @@ from fencepost.schedules.messages import Command, Finished, InServer, Link, Lock
 class Backend(Protocol):
     """What an actor needs from the code that intercepts a storage. Each method runs in the process of the actor."""
 
-    def catch_up(self, actor: "Actor", *, finished: bool) -> None:
+    def catch_up(self, actor: Actor, *, finished: bool) -> None:
         """Account for what the actor did unseen, such as closing a connection that held locks.
 
         This runs before each step, and once the actor has ``finished``. It may touch things, and take steps itself.
         """
 
-    def resume(self, actor: "Actor") -> None:
+    def resume(self, actor: Actor) -> None:
         """Take note that the actor continues after a stop, during which other actors may have run."""
 
     def is_busy(self) -> bool:

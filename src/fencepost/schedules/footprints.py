@@ -68,11 +68,11 @@ class Region(NamedTuple):
     def of(cls, name: str, /, **where: str) -> Self:
         return cls(name, frozenset(where.items()))
 
-    def only(self, columns: Collection[str]) -> "Region":
+    def only(self, columns: Collection[str]) -> Region:
         """Return the larger region that keeps only the conditions on these columns."""
         return Region(self.name, frozenset(pair for pair in self.where if pair[0] in columns))
 
-    def overlaps(self, other: "Region") -> bool:
+    def overlaps(self, other: Region) -> bool:
         if self.name != other.name:
             return ANY_NAME in (self.name, other.name)
         values = dict(self.where)
@@ -107,7 +107,7 @@ class Access(NamedTuple):
     region: Region
     writes: bool
 
-    def conflicts_with(self, other: "Access") -> bool:
+    def conflicts_with(self, other: Access) -> bool:
         if self.space is not other.space:
             return False
         if self.space is Space.ORDER:

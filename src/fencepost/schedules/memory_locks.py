@@ -10,7 +10,6 @@ has been seen waiting. Three rules then make the lock a part of the schedule:
 
 import contextlib
 import sys
-import threading
 from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
@@ -23,7 +22,6 @@ PAUSE_TEXT = "(pauses at a lock in memory)"
 
 # For each actor that sleeps in such a lock, a function that tells whether it has woken. The threads of all others ask.
 _sleepers: dict[Actor, Callable[[], bool]] = {}
-_settrace_lock = threading.Lock()
 
 
 class MemoryLocks:
@@ -72,30 +70,21 @@ class MemoryLocks:
             return trace_line
 
         def trace_call(frame: FrameType, _event: str, _argument: object) -> Any:
-            # Since Python 3.13, a thread that runs the same function turns off the sleeper's events for opcodes. The
-            # rest of its line must still make no request, and each request begins with a call.
+            # A thread that runs the same function turns off the sleeper's events for opcodes. The rest of its
+            # line must still make no request, and each request begins with a call.
             if self._pause_on_waking:
                 self._pause_on_waking()
             return trace_line if is_under_test(frame) else None
 
         other_tracer = sys.gettrace()
-        _set_tracer(trace_call)
+        sys.settrace(trace_call)
         try:
             yield
         finally:
-            _set_tracer(other_tracer)
+            sys.settrace(other_tracer)
             self._pause_on_waking = None
             _sleepers.pop(actor, None)
 
     def _must_pause(self, frame: FrameType) -> bool:
         site = CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
         return site in self._sites or any(has_woken() for has_woken in list(_sleepers.values()))
-
-
-def _set_tracer(tracer: Any) -> None:
-    """Call ``sys.settrace``, in one thread at a time.
-
-    Python 3.11 raises ``RuntimeError`` if another thread's call is still running an audit hook.
-    """
-    with _settrace_lock:
-        sys.settrace(tracer)

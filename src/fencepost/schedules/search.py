@@ -4,7 +4,6 @@ import contextlib
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import TypeVar
 
 from fencepost.schedules.bounding import PreemptionBounding
 from fencepost.schedules.dpor import Dpor
@@ -16,8 +15,6 @@ SHRINK_BUDGET = 300
 """The failure is known by then, so a simpler schedule is not worth more executions than this."""
 MAX_RESTARTS = 2
 """A branch that only a race reaches, such as a retry, may fill a cache. The search then diverges once."""
-
-ResultT = TypeVar("ResultT")
 
 
 @dataclass
@@ -105,7 +102,7 @@ class Search:
         return True
 
 
-def with_restarts(search: Callable[[], ResultT], start_over: Callable[[], None]) -> ResultT:
+def with_restarts[ResultT](search: Callable[[], ResultT], start_over: Callable[[], None]) -> ResultT:
     """Return the result of a search, which starts over if the actors do not repeat themselves.
 
     ``start_over`` must drop what is known of earlier executions. Raise ``Diverged`` if the last attempt diverges too.

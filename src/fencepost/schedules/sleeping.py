@@ -24,7 +24,7 @@ _FUTEX_PRIVATE_FLAG = 0x80
 _FUTEX_WAIT_BITSET = 9  # what semaphores use, and so all of Python's locks
 _RUNTIME_SIZE = 1 << 17  # the GIL lies within this many bytes from the start of the interpreter's state
 
-_LOOKUPS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SPECIAL")
+_LOOKUPS = ("LOAD_ATTR", "LOAD_SPECIAL")
 _LOCK_METHODS = ("acquire", "__enter__")
 
 
@@ -146,8 +146,6 @@ def lock_call_at(code: CodeType, offset: int) -> Sleep | None:
     if not instructions:
         return None
     *earlier, current = instructions
-    if current.opname == "BEFORE_WITH":  # since Python 3.14, this is an ordinary call
-        return Sleep.FOREVER
     # A call begins at the same place in the source as the lookup of its method.
     lookups = [each for each in earlier if each.opname in _LOOKUPS and _start_of(each) == _start_of(current)]
     if "CALL" not in current.opname or not lookups or _name_of(lookups[-1]) not in _LOCK_METHODS:

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from pathlib import Path
 from random import Random
 from types import ModuleType
-from typing import Protocol, TypeVar, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from fencepost.base.errors import ConfigError
 from fencepost.model.base import LOCKED
@@ -17,8 +17,6 @@ from fencepost.storage.guard.addresses import ServerKind
 from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.parts import LogicalContent, Part
 from fencepost.storage.rows import Rows
-
-SnapshotT = TypeVar("SnapshotT")
 
 MIB = 2**20
 # Hundreds of snapshots are kept in memory, and one is restored for each trial, so they must be small.
@@ -60,7 +58,7 @@ class ReproducerTools:
     """A tool that it calls with the URL once the tables exist, to repeat the choices of ``Storage.randomize``."""
 
 
-class Storage(Protocol[SnapshotT]):
+class Storage[SnapshotT](Protocol):
     """Saves, restores and locks the state of a target from the outside.
 
     One object serves all checks of a target. It is constructed from ``(instruments, resources)`` before the code under
@@ -216,7 +214,7 @@ class ConnectionFault:
 
 
 @runtime_checkable
-class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
+class ServerStorage[SnapshotT](Storage[SnapshotT], Protocol):
     """A storage in another process, which can fail independently of the code under test."""
 
     @property

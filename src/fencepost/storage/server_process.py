@@ -8,13 +8,11 @@ import subprocess
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import Leash
 from fencepost.storage.resources import Resources
-
-ResultT = TypeVar("ResultT")
 
 LOOPBACK = "127.0.0.1"
 PORT_ATTEMPTS = 5
@@ -93,7 +91,7 @@ def subprocess_options(directory: Path, environment: Mapping[str, str], user_id:
     return options
 
 
-def start_on_free_port(start: Callable[[int], ResultT]) -> ResultT:
+def start_on_free_port[ResultT](start: Callable[[int], ResultT]) -> ResultT:
     """Call ``start(port)``. Retry with another port if some other process takes it before the server does."""
     for _ in range(PORT_ATTEMPTS - 1):
         with contextlib.suppress(PortInUse):
@@ -107,7 +105,7 @@ def _free_port() -> int:
         return int(port)
 
 
-def connect_when_ready(
+def connect_when_ready[ResultT](
     connect: Callable[[], ResultT], retry_on: tuple[type[Exception], ...], process: ServerProcess | None = None
 ) -> ResultT:
     """Call ``connect`` until it succeeds. Raise ``ConfigError`` after a timeout, or once ``process`` has exited."""

@@ -1,7 +1,6 @@
 """Each way in which ``sqlite3`` runs a statement leads to the correct steps."""
 
 import sqlite3
-import sys
 from functools import partial
 from sqlite3 import Connection as EarlyConnection
 from sqlite3 import Cursor as EarlyCursor
@@ -217,7 +216,6 @@ def test_a_watched_connection_waits_if_its_own_timeout_says_so(tmp_path, timeout
     assert results(execution) == (None, expected)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit attribute")
 def test_without_autocommit_a_commit_releases_the_locks(bench):
     def increment(connection):
         connection.execute(WRITE)

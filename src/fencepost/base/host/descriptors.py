@@ -36,7 +36,7 @@ def path_of_descriptor(descriptor: int) -> str:
     """Return the kernel's name for an open file, or an empty string if it has none or the descriptor is not open."""
     try:
         return posix.readlink(f"/proc/self/fd/{descriptor}") if IS_LINUX else darwin_path_of(descriptor)
-    except (OSError, ValueError):  # the latter for a negative number
+    except OSError, ValueError:  # the latter for a negative number
         return ""
 
 

@@ -64,9 +64,7 @@ def owner_among_processes(local: TcpEnd, remote: TcpEnd) -> int | None:
     for pid in [os.getpid(), *reversed(psutil.pids())]:
         with contextlib.suppress(psutil.Error, OSError):
             process = psutil.Process(pid)
-            # psutil 6 renamed this method, and warns about the old name.
-            connections = getattr(process, "net_connections" if psutil.version_info >= (6,) else "connections")
-            if any((each.laddr, each.raddr) == (local, remote) for each in connections("tcp4")):
+            if any((each.laddr, each.raddr) == (local, remote) for each in process.net_connections("tcp4")):
                 return process.uids().effective
     return None
 

@@ -35,7 +35,7 @@ def thread_state(pid: int, thread_id: int) -> RunState:
     if IS_LINUX:
         try:
             return _RUN_STATES.get(scheduler_state(f"/proc/{pid}/task/{thread_id}"), RunState.ASLEEP)
-        except (OSError, IndexError):  # the file is missing or empty
+        except OSError, IndexError:  # the file is missing or empty
             return RunState.ENDED
     thread = darwin_thread(pid, thread_id)
     if thread is None:
@@ -85,12 +85,8 @@ def process_tree(pid: int) -> Iterator[int]:
 
 def is_live_child(pid: int) -> bool:
     """Return whether this is a child that has not exited. Do not reap it."""
-    if IS_LINUX:  # macOS has ``waitid`` only since Python 3.13
-        with contextlib.suppress(ChildProcessError):
-            return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
-    elif pid in darwin_children(os.getpid()):
-        with contextlib.suppress(psutil.NoSuchProcess):
-            return is_alive(psutil.Process(pid))
+    with contextlib.suppress(ChildProcessError):
+        return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
     return False
 
 

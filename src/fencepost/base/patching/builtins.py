@@ -6,13 +6,12 @@ import sys
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from types import FrameType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
-FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 AuditHook = Callable[[str, tuple[Any, ...]], None]
 
 
-def like_builtin(replacement: FunctionT) -> FunctionT:
+def like_builtin[FunctionT: Callable[..., Any]](replacement: FunctionT) -> FunctionT:
     """Prepare a Python function to replace one that is written in C.
 
     A builtin that is stored in a class, as in ``class Backoff: sleep = time.sleep``, does not receive ``self``. A

@@ -10,7 +10,6 @@ import struct
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from functools import partial
-from typing import TypeVar
 
 from fencepost.base.patching.attributes import patched
 from fencepost.gate.engine.context import CheckContext
@@ -21,8 +20,6 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call
 from fencepost.model.queries import allowed_calls, first_by_repr
-
-ItemT = TypeVar("ItemT")
 
 MAX_PROGRAMS = 100
 PROGRAM_LENGTH = 30
@@ -137,7 +134,7 @@ class _ProgramRunner:
         return None
 
 
-def _rotated(items: Sequence[ItemT], number: int) -> list[ItemT]:
+def _rotated[ItemT](items: Sequence[ItemT], number: int) -> list[ItemT]:
     """Return all items, starting with the one that the number chooses."""
     if not items:
         return []

@@ -4,15 +4,12 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import pairwise
 from random import Random
-from typing import TypeVar
 
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import WAIT, Call, Model, Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation
 from fencepost.model.queries import allowed_calls, allowed_in_any_order, steps
-
-PauseT = TypeVar("PauseT")
 
 MAX_ATTEMPTS = 8
 MAX_RIVALS = 3  # enough to change a row and change it back, which defeats a comparison of the old and the new value
@@ -62,7 +59,7 @@ def _draw_call(
     return None
 
 
-def run_and_shrink(
+def run_and_shrink[PauseT](
     trial: Callable[[PauseT | None, Sequence[Call]], Sequence[Operation]], pause: PauseT | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
     """Return ``trial(pause, rivals)``. ``pause`` is the point at which the rivals pause, or None if they do not.

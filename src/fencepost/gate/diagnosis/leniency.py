@@ -124,5 +124,5 @@ def _agree_in_a_field(actual: object, expected: object) -> bool:
     if isinstance(actual, dict) and isinstance(expected, dict) and actual.keys() == expected.keys():
         return any(_agree_in_a_field(value, expected[key]) for key, value in actual.items())
     if isinstance(actual, list | tuple) and isinstance(expected, list | tuple) and len(actual) == len(expected):
-        return any(map(_agree_in_a_field, actual, expected))
+        return any(map(_agree_in_a_field, actual, expected, strict=True))
     return same_result(actual, expected)

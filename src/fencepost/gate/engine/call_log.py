@@ -29,7 +29,7 @@ class CallLog:
         """Return whether earlier calls returned all the objects that this call needs."""
         return all(argument in self.tickets for argument in call.arguments if isinstance(argument, Ticket))
 
-    def during(self, step: TimelineStep) -> "_Pending":
+    def during(self, step: TimelineStep) -> _Pending:
         """Return a context within which the step is pending."""
         return _Pending(self, step)
 

@@ -9,7 +9,6 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from typing import TypeVar
 
 from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.exploration import Exploration
@@ -24,8 +23,6 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
-
-ItemT = TypeVar("ItemT")
 
 TRIALS_PER_CHECK = 400  # a few seconds on local files
 OPERATIONS_WITH_FULL_BUDGET = 6  # the operations of a larger file share the budget of so many
@@ -112,7 +109,7 @@ class CheckContext:
         """Whether the check can afford further variations of what it has tried."""
         return self.session.trials < self.budget(TRIALS_PER_CHECK)
 
-    def points(self, points: Iterable[ItemT], limit: int = MAX_POINTS) -> Iterator[ItemT]:
+    def points[ItemT](self, points: Iterable[ItemT], limit: int = MAX_POINTS) -> Iterator[ItemT]:
         """Yield the points at which a fault can hit. If there are too many, stop early and report that as a gap."""
         limit = round(limit * max(1, self.effort))
         for number, point in enumerate(points):
@@ -121,7 +118,7 @@ class CheckContext:
                 return
             yield point
 
-    def sample(self, items: Sequence[ItemT]) -> list[ItemT]:
+    def sample[ItemT](self, items: Sequence[ItemT]) -> list[ItemT]:
         """Return the items in a random order: all of them, or a share if the effort is below 1."""
         return self.random.sample(items, math.ceil(len(items) * min(1, self.effort)))
 

@@ -56,7 +56,7 @@ class Fork:
         """Return the child's next message, or None if it has exited. Raise the exception that ended it, if one did."""
         try:
             message = self.pipe.recv()
-        except (EOFError, ConnectionResetError):
+        except EOFError, ConnectionResetError:
             self.has_exited = True
             return None
         if isinstance(message, Exception):

@@ -120,7 +120,7 @@ class LocalHandles:
                 if isinstance(returned, CoroutineType) and (recording := current_recording()):
                     recording.coroutine = returned
                 returned = self._loops.resolve(returned)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             raise  # these are no results of the call: they are injected by Fencepost, or they end the process
         except BaseException as error:  # noqa: BLE001 - this includes CancelledError and the like
             record_error(error)

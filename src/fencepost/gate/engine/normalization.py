@@ -99,11 +99,11 @@ def generalize(first: object, second: object) -> object:
     """Return what two normalized results have in common. Where they differ, any value of that type matches."""
     if type(first) is type(second):
         if isinstance(first, list | tuple) and isinstance(second, list | tuple) and len(first) == len(second):
-            return type(first)(map(generalize, first, second))
+            return type(first)(map(generalize, first, second, strict=True))
         if isinstance(first, dict) and isinstance(second, dict) and first.keys() == second.keys():
             return {key: generalize(value, second[key]) for key, value in first.items()}
         if isinstance(first, AnyOrder) and isinstance(second, AnyOrder) and len(first.items) == len(second.items):
-            return AnyOrder.of(map(generalize, first.items, second.items))
+            return AnyOrder.of(map(generalize, first.items, second.items, strict=True))
     if same_result(first, second):
         return first
     if isinstance(first, Scalar):

@@ -30,7 +30,7 @@ def _use_new_storage(session: Session, calls: list[Call]) -> object:
     session.snapshots.restore(NEVER_OPENED)
     try:
         return _use(session, calls)
-    except (Violation, ConfigError):  # ``open`` itself has failed
+    except Violation, ConfigError:  # ``open`` itself has failed
         return None
 
 

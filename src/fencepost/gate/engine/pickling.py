@@ -3,16 +3,13 @@
 import io
 import pickle
 import sqlite3
-from typing import TypeVar
-
-ValueT = TypeVar("ValueT")
 
 
 class Unpicklable(Exception):
     """An object cannot leave its process. The cause says why."""
 
 
-def pickled_copy(value: ValueT) -> ValueT:
+def pickled_copy[ValueT](value: ValueT) -> ValueT:
     """Return what another process would receive. Pickling alone is no test: some objects fail only when unpickled."""
     try:
         copy: ValueT = pickle.loads(pickle.dumps(value))  # noqa: S301 - pickled just now
@@ -21,7 +18,7 @@ def pickled_copy(value: ValueT) -> ValueT:
     return copy
 
 
-def independent_copy(value: ValueT) -> ValueT:
+def independent_copy[ValueT](value: ValueT) -> ValueT:
     """Return a copy that shares nothing that can change. Raise ``Unpicklable`` for a connection, a lock or a closure.
 
     ``copy.deepcopy`` would share a closure. Unlike ``pickled_copy``, this accepts a class that cannot be imported.

@@ -113,7 +113,7 @@ class PipeLink:
     def recv(self) -> Command:
         try:
             command: Command = self._pipe.recv()
-        except (EOFError, OSError):  # the scheduler is gone
+        except EOFError, OSError:  # the scheduler is gone
             os._exit(0)
         return command
 

@@ -6,14 +6,11 @@ storage was replaced. So a trial that fails on reused handles is repeated on new
 
 from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, closing
-from typing import TypeVar
 
 from fencepost.base.patching.attributes import patched
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.explore import Scenario
-
-ResultT = TypeVar("ResultT")
 
 
 class HandleReuse:
@@ -42,7 +39,7 @@ class HandleReuse:
         """Return a context for a trial on new handles. Restoring a snapshot then closes any used ones."""
         return closing(self._clients)
 
-    def run(self, trial: Callable[[], ResultT], *, may_reuse: bool) -> ResultT:
+    def run[ResultT](self, trial: Callable[[], ResultT], *, may_reuse: bool) -> ResultT:
         """Run a trial, on the open handles if ``may_reuse``. Pass that only if a similar trial has passed on new ones.
 
         A trial returns a false value if its call did not reach the fault. Such a trial is repeated on new handles, too,
@@ -60,14 +57,14 @@ class HandleReuse:
         with self.on_new_handles():
             return trial()
 
-    def run_fault(self, trial: Callable[[], ResultT], scenario: Scenario, fault: Hashable) -> ResultT:
+    def run_fault[ResultT](self, trial: Callable[[], ResultT], scenario: Scenario, fault: Hashable) -> ResultT:
         """Run a trial. The first with this fault in a scenario of this sort gets new handles; later ones may reuse."""
         key = (scenario.outcome, scenario.changes_state, fault)
         is_repetition = key in self._tried
         self._tried.add(key)
         return self.run(trial, may_reuse=is_repetition)
 
-    def survey(self, scenario: Scenario, dry_run: Callable[[], ResultT]) -> ResultT:
+    def survey[ResultT](self, scenario: Scenario, dry_run: Callable[[], ResultT]) -> ResultT:
         """Return the result of a dry run on new handles. Stop reusing handles if its result on used ones differs."""
         found = dry_run()
         if isinstance(scenario.call, CancelledCall):  # a cancelled task may leave anything behind in its handle

@@ -1,12 +1,9 @@
 """Lets several lists take turns, so that a budget which covers only a few items reaches all of the lists."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeVar
-
-ItemT = TypeVar("ItemT")
 
 
-def round_robin(groups: Iterable[Sequence[ItemT]]) -> Iterator[ItemT]:
+def round_robin[ItemT](groups: Iterable[Sequence[ItemT]]) -> Iterator[ItemT]:
     """Yield the first item of each group, then the second one of each, and so on. Take each group only when needed."""
     seen = []
     for group in groups:

@@ -2,12 +2,9 @@
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TypeVar
 
 from fencepost.storage.interception.failpoints import bind_listener
 from fencepost.storage.interception.threads import ENGINE_THREAD_PREFIX
-
-ResultT = TypeVar("ResultT")
 
 
 class ClientThreads:
@@ -30,13 +27,13 @@ class ClientThreads:
         """Use threads from now on, because the clients are about to make calls at the same time."""
         self._enabled = True
 
-    def submit(self, client: int, function: Callable[[], ResultT]) -> Future[ResultT]:
+    def submit[ResultT](self, client: int, function: Callable[[], ResultT]) -> Future[ResultT]:
         """Start the function in the thread of a client."""
         if client not in self._executors:
             self._executors[client] = ThreadPoolExecutor(1, ENGINE_THREAD_PREFIX, initializer=bind_listener)
         return self._executors[client].submit(function)
 
-    def run(self, client: int, function: Callable[[], ResultT]) -> ResultT:
+    def run[ResultT](self, client: int, function: Callable[[], ResultT]) -> ResultT:
         """Run the function in the thread of a client, and wait for its result."""
         if client <= 0 or not self._enabled:
             return function()

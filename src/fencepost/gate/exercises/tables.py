@@ -33,7 +33,7 @@ class Tables:
 
     def state_of(self, tables: Iterable[Sequence[Row]]) -> object:
         """Return the state that has these rows in each table."""
-        return self.state_type(*map(self._typed_rows, self.row_types, tables))
+        return self.state_type(*map(self._typed_rows, self.row_types, tables, strict=True))
 
     def _typed_rows(self, table: str, rows: Sequence[Row]) -> tuple[object, ...]:
         row_type = self.row_types[table]

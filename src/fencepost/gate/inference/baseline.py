@@ -91,7 +91,7 @@ class Baseline:
         first, second = self._ask(Query(prefix, probes))
         if self._target.observer:
             return self._generalize(OBSERVE, first, second)
-        return tuple(map(self._generalize, (call.function for call in probes.calls), first, second))
+        return tuple(map(self._generalize, (call.function for call in probes.calls), first, second, strict=False))
 
     def samples(self, prefix: Prefix, probes: Probes | None, repetition: int) -> list[object]:
         """Return what each process gets for the last call or, with probes, as the observation. See ``Query``."""
@@ -115,7 +115,7 @@ class Baseline:
     def results(self, script: Script) -> list[object]:
         """Return the result of each call, if each client keeps its handle. ``Waiting`` stands for an endless wait."""
         first, second = self._ask(Query(script, keeps_handles=True))
-        return list(map(generalize, first, second))
+        return list(map(generalize, first, second, strict=False))
 
     def stop(self) -> None:
         """Kill the processes. The next query starts new ones."""

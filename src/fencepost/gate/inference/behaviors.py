@@ -60,7 +60,7 @@ class _Write:
     state: Prefix
 
 
-def behavior_of(step: LearnedStep) -> Hashable:
+def behavior_of(step: LearnedStep) -> tuple[object, ...]:
     """Return a key that is equal for steps that probably take the same path through the code, to the same effect."""
     result = step.result
     outcome = result if isinstance(result, str | bool | Raised | None) else (type(result), bool(result))

@@ -188,7 +188,8 @@ def _act(race: _Race, calls: Script, client: Client) -> bool:
     def make_calls() -> ActorLog:
         with client.session.clock.on_reading(note_reading):
             log = caller.make_calls(FIRST_CLIENT)
-        return replace(log, operations=list(map(as_made_by, calls, log.operations)), has_deadline=has_deadline)
+        operations = list(map(as_made_by, calls, log.operations, strict=False))
+        return replace(log, operations=operations, has_deadline=has_deadline)
 
     link = PipeLink(client.pipe)
     link.recv()

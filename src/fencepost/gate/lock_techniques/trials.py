@@ -2,7 +2,6 @@
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.engine.client_processes import Client, ClientProcesses
@@ -15,8 +14,6 @@ from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.violation import LockHolders, Violation
 from fencepost.model.clients import ClientCall, Script
 from fencepost.model.history import INDETERMINATE
-
-ItemT = TypeVar("ItemT")
 
 MAX_SCENARIOS = 40
 MIN_SCENARIOS = 8  # at any effort; that covers a plain lock
@@ -77,7 +74,7 @@ def with_fewest_probes(run: Callable[[Script], object], probes: Script, violatio
     return violation
 
 
-def scenarios(context: CheckContext, candidates: Sequence[ItemT]) -> Iterator[ItemT]:
+def scenarios[ItemT](context: CheckContext, candidates: Sequence[ItemT]) -> Iterator[ItemT]:
     """Yield the first candidates, which are the simplest, and a sample of the others. Count them."""
     if not model_of(context.target).calls[context.part]:
         raise Unsupported("the handle holds a lock, and this operation takes the result of an earlier call")

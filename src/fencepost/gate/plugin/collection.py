@@ -63,7 +63,7 @@ class TargetFile(pytest.File):
             self._survey = runner.survey
             self.guarantees = runner.guarantees
 
-    def collect(self) -> Iterator["CheckItem"]:
+    def collect(self) -> Iterator[CheckItem]:
         if self._load_error:
             yield self.unjudged_item(Result.from_config_error(self._load_error))
             return
@@ -78,7 +78,7 @@ class TargetFile(pytest.File):
             for check in selected:
                 yield CheckItem.from_parent(self, name=check.name, file=self, check=check)
 
-    def unjudged_item(self, error: Result, name: str = UNJUDGED) -> "CheckItem":
+    def unjudged_item(self, error: Result, name: str = UNJUDGED) -> CheckItem:
         """Return an item that runs nothing, and only reports why the file has no verdict."""
         return CheckItem.from_parent(
             self, name=name, file=self, check=Check(UNJUDGED, part=""), result=error.printable()

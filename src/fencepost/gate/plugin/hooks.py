@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -35,8 +34,6 @@ from fencepost.gate.runner import RunnerContext
 POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
 QUIET = -2  # the verbosity at which pytest prints nothing of its own; gate.ini starts from it
 COLOR_CHOICES = {"yes": True, "no": False, "auto": None}
-
-T = TypeVar("T")
 
 
 class GatePlugin:
@@ -162,7 +159,7 @@ class GatePlugin:
         paths = {path_of(selection) for selection in self._selections}
         return {path: path.read_bytes() for path in paths if path.is_file()}
 
-    def _run_in_pool(self, functions: Sequence[Callable[[], T]], progress: Callable[[], Progress]) -> Iterator[T]:
+    def _run_in_pool[T](self, functions: Sequence[Callable[[], T]], progress: Callable[[], Progress]) -> Iterator[T]:
         """Yield the result of each function once it has one, and print warnings and progress in the meantime.
 
         This thread must not wait on the pool's futures. ``concurrent.futures.wait`` locks them one by one, and Ctrl-C

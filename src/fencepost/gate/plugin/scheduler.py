@@ -4,7 +4,7 @@ import threading
 from collections import Counter
 from collections.abc import Collection, Iterable
 from pathlib import Path
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from fencepost.gate.results import Check
 
@@ -21,10 +21,7 @@ class Schedulable(Protocol):
     def execute(self) -> None: ...
 
 
-ItemT = TypeVar("ItemT", bound=Schedulable)
-
-
-class CheckScheduler(Generic[ItemT]):
+class CheckScheduler[ItemT: Schedulable]:
     """Hands out checks so that a failure shows up early.
 
     The checks that failed in the previous run come first. After that, the files take turns, so that a bug in the last

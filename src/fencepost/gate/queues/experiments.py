@@ -47,12 +47,12 @@ class Experiment:
             self._latest = call.ticket
         return operation
 
-    def follow(self, calls: Iterable[Call]) -> "Experiment":
+    def follow(self, calls: Iterable[Call]) -> Experiment:
         for call in calls:
             self.call(call)
         return self
 
-    def with_an_idle_worker(self) -> "Experiment":
+    def with_an_idle_worker(self) -> Experiment:
         """Start the next worker now. Otherwise its ``open`` might be what brings a job back."""
         self._session.clients.open(self._judge.client_for(self._next_claim))
         return self
@@ -79,7 +79,7 @@ class Experiment:
         answer = self.answer(role)
         return answer in (True, None) or (answer is False and role.answer is Answer.NOTHING)
 
-    def after(self, role: Role) -> "Experiment":
+    def after(self, role: Role) -> Experiment:
         self.answer(role)
         return self
 

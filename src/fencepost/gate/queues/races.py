@@ -175,7 +175,7 @@ def _repeats(context: CheckContext, races: Sequence[Race], violation: Violation)
     try:
         for _ in Search(trials.run, new_independence(), budget=ONE_PREEMPTION.schedules, max_preemptions=2):
             pass
-    except (ScheduleFailed, Violation, ThreadsDiffer, Inconclusive):
+    except ScheduleFailed, Violation, ThreadsDiffer, Inconclusive:
         return True
     return False
 

@@ -1,7 +1,7 @@
 """Makes a sequence of calls on an empty queue, each on the handle of its worker, and judges it."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
@@ -12,8 +12,6 @@ from fencepost.model.base import Call
 from fencepost.model.history import Operation
 from fencepost.model.queues.calls import Calls
 from fencepost.model.queues.judge import State
-
-ResultT = TypeVar("ResultT")
 
 
 class Reached(NamedTuple):
@@ -61,7 +59,7 @@ def before_the_drain(violation: Violation) -> Sequence[Operation]:
     return operations_in(steps[:end])
 
 
-def quickly(session: Session, function: Callable[[], ResultT]) -> ResultT:
+def quickly[ResultT](session: Session, function: Callable[[], ResultT]) -> ResultT:
     """Run some trials on the handles that are open, if that is allowed. A violation does not count until it repeats."""
     reuse = session.reuse
     if reuse.is_allowed:

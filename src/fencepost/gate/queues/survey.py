@@ -28,7 +28,7 @@ class Survey:
     """None if the search has not come to its end."""
     inherited: tuple[KnownBreach, ...] = ()
     """For another value than the usual one: the breaches that need no such value, and so are not reported again."""
-    others: Sequence["Survey"] = ()
+    others: Sequence[Survey] = ()
     """For the usual values: the survey of each other one."""
 
     @property

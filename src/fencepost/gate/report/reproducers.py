@@ -56,7 +56,7 @@ def kept_reproducers(outcomes: Sequence[CheckOutcome], directory: Path) -> set[P
 def _supersedes(outcome: CheckOutcome, origin: str) -> bool:
     try:
         old = _Origin(*json.loads(origin))
-    except (ValueError, TypeError):  # the file names no origin
+    except ValueError, TypeError:  # the file names no origin
         return False
     new = _origin_of(outcome)
     if new.file != old.file:

@@ -23,7 +23,7 @@ def is_literal(value: object) -> bool:
     """Return whether the ``repr`` of the value is a literal that evaluates to an equal value."""
     try:
         return bool(ast.literal_eval(repr(value)) == value)
-    except (ValueError, SyntaxError, TypeError):
+    except ValueError, SyntaxError, TypeError:
         return False
 
 

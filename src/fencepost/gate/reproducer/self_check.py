@@ -37,7 +37,7 @@ def with_self_check(code: Sequence[str], draft: Draft) -> list[str]:
     """Return the ``code`` of a draft with the self-check. Lines that are no program are left as they are."""
     try:
         statements = parse(code).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return list(code)
     imports = _leading_imports(statements)
     if len(imports) in (0, len(statements)):  # the bug may be in the import itself
@@ -67,7 +67,7 @@ def in_sandbox(code: Sequence[str], urls: Sequence[str], policy: Policy, imports
     """
     try:
         module = parse(code)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return list(code)
     if not module.body:  # it only describes the finding
         return list(code)

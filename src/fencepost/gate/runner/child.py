@@ -5,7 +5,7 @@ import signal
 from dataclasses import dataclass, field
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import NoReturn, Protocol, TypeVar
+from typing import NoReturn, Protocol
 
 from fencepost.base.text import secret_variables
 from fencepost.findings.diagnostics import Diagnostic
@@ -14,8 +14,6 @@ from fencepost.gate.engine.fork import confine_to
 from fencepost.gate.engine.hangs import HANG_SIGNAL
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.stats import Stats
-
-OutcomeT_co = TypeVar("OutcomeT_co", covariant=True)
 
 
 @dataclass(frozen=True)
@@ -53,10 +51,10 @@ class Workspace:
             os._exit(0)
 
 
-class ChildJob(Protocol[OutcomeT_co]):
+class ChildJob[OutcomeT](Protocol):
     """Something that runs the code under test, and therefore needs a process of its own."""
 
-    def run(self, workspace: Workspace) -> OutcomeT_co:
+    def run(self, workspace: Workspace) -> OutcomeT:
         """Do the work, and return something that can be pickled and is not None."""
 
     def describe_hang(self, activity: Activity) -> Hang:

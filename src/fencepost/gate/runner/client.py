@@ -22,7 +22,7 @@ from fencepost.gate.report import messages
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
 from fencepost.gate.runner.import_path import python_path
-from fencepost.gate.runner.protocol import LoadFailure, Message, MessageT, Ready
+from fencepost.gate.runner.protocol import LoadFailure, Message, Ready
 from fencepost.gate.runner.sandbox_host import SandboxHost, hints_at_sandbox
 from fencepost.gate.settings import RunSettings
 from fencepost.sandbox.policy import Policy
@@ -113,7 +113,7 @@ class Runner:
     def _is_closed(self) -> bool:
         return self._responses.closed
 
-    def _start_process(self, path: Path) -> "subprocess.Popen[str]":
+    def _start_process(self, path: Path) -> subprocess.Popen[str]:
         environment = {
             **os.environ,
             **family_environment(),
@@ -150,7 +150,7 @@ class Runner:
         self._captured_output.seek(max(0, size - CRASH_OUTPUT_BYTES))
         return self._captured_output.read().decode(errors="replace")
 
-    def _request(self, request: Message, response_type: type[MessageT]) -> MessageT:
+    def _request[MessageT: Message](self, request: Message, response_type: type[MessageT]) -> MessageT:
         """Send a request and return its response. On any exception, the runner is closed."""
         try:
             with contextlib.suppress(BrokenPipeError):  # the process has exited, which ``_receive`` will explain

@@ -90,7 +90,7 @@ def _install(recording: RecorderSettings, namespace: dict[str, Any]) -> Recorder
 
     def print_and_record(*values: object, **options: Any) -> None:
         shown = values if options.get("file") else [without_secrets(str(value)) for value in values]
-        real_print(*shown, **options | {"flush": True})
+        real_print(*shown, **{**options, "flush": True})
         recorder.record_printed(values)
 
     def show_and_record(error: BaseException | None) -> None:

@@ -220,7 +220,7 @@ class _ConfirmationJob(ChildJob[_Verdict]):
             environment[SERVER_CLOCK_VARIABLE] = str(self.target.storage.clock_file())
         return environment
 
-    def _wait(self, process: "subprocess.Popen[bytes]", recording: RecorderSettings, expectation: Expectation) -> bool:
+    def _wait(self, process: subprocess.Popen[bytes], recording: RecorderSettings, expectation: Expectation) -> bool:
         """Wait until the program exits or its time is up, and return whether it has exited."""
         stopwatch = Stopwatch(process.pid)
         limit_s = _run_timeout_s(self.target) + self.draft.sleep_s

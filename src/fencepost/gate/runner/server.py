@@ -56,7 +56,7 @@ def serve(path: str) -> None:
             _converse(path, requests, responses, cleanup)
         finally:
             signal.signal(signal.SIGIO, signal.SIG_IGN)  # nothing may interrupt the cleanup
-    except (ClientGone, BrokenPipeError):
+    except ClientGone, BrokenPipeError:
         pass
     except ConfigError as error:
         _refuse(responses, str(error), error.program)

@@ -4,7 +4,7 @@ import os
 import signal
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeVar, cast
+from typing import cast
 
 from fencepost.base.host.orphans import Reaper
 from fencepost.base.host.process_trees import signal_process_group
@@ -16,8 +16,6 @@ from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.runner.child import ChildJob, Hang, SecretValues, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
 from fencepost.storage.scratch import scratch_directory
-
-OutcomeT = TypeVar("OutcomeT")
 
 POLL_S = 0.5
 ENDLESS_WAIT_S = 2.0
@@ -56,7 +54,7 @@ class Supervisor:
         self._environment = environment
         self._reaper = Reaper()
 
-    def run(self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | StalledChild:
+    def run[OutcomeT](self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | StalledChild:
         """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
         with scratch_directory() as scratch:
             activity = ActivityMonitor()

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.base.notices import Topic, post, post_internal_error
@@ -36,8 +35,6 @@ from fencepost.gate.workers.slow import check_slow
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.gate.workers.verdict import check_together, concurrent_jobs
 
-OutcomeT = TypeVar("OutcomeT")
-
 MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real workers take seconds to start
 
 INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
@@ -60,7 +57,7 @@ JOBS_STILL_RETRIED = Stat(
 
 
 @dataclass(frozen=True)
-class _WorkerJob(ChildJob[OutcomeT | Result]):
+class _WorkerJob[OutcomeT](ChildJob[OutcomeT | Result]):
     """Calls a function with the scratch directory. An exception becomes a ``Result``."""
 
     function: Callable[[Path], OutcomeT]
@@ -288,7 +285,7 @@ class WorkerSuite(Suite):
         self._confirmations_by_bug[bug] = confirmation.for_similar_findings(check.name)
         return confirmation
 
-    def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
+    def _supervise[OutcomeT](self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
         limits = TimeLimits(stall_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
+from random import Random
 from types import ModuleType, SimpleNamespace
 
 from fencepost.gate.target.functions import CheckFunction, Example, offered_by
@@ -194,11 +195,12 @@ def _generate_examples(annotation: typing.Any) -> list[object]:
     for simple_type, examples in EXAMPLES_BY_TYPE.items():
         if simple_type not in (dict, list):  # build containers from the types of their items instead
             strategies.register_type_strategy(simple_type, strategies.sampled_from(examples))
-    search = settings(database=None, derandomize=True, max_examples=MAX_ATTEMPTS, phases=[Phase.generate, Phase.shrink])
+    search = settings(database=None, max_examples=MAX_ATTEMPTS, phases=[Phase.generate, Phase.shrink])
     found: list[object] = []
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
         while len(found) < GENERATED_EXAMPLES:
-            example = find(strategies.from_type(annotation), lambda value: value not in found, settings=search)
+            values = strategies.from_type(annotation)
+            example = find(values, lambda value: value not in found, settings=search, random=Random(0))
             pickle.dumps(example)  # examples are sent to other processes, so stop at one that cannot be pickled
             found.append(example)
     return found

@@ -9,6 +9,7 @@ import sys
 import warnings
 from collections.abc import Iterable, Iterator
 from functools import cache, cached_property
+from importlib.machinery import ModuleSpec
 from pathlib import Path
 from symtable import symtable
 from types import CodeType, ModuleType
@@ -54,7 +55,7 @@ class Source:
             raise ConfigError(f"{location}: {type(error).__name__}: {error.msg}") from None
         except ValueError as error:
             raise ConfigError(f"{path.name}: not valid Python source: {error}") from None
-        except (RecursionError, MemoryError):
+        except RecursionError, MemoryError:
             raise ConfigError(f"{path.name}: the code is nested too deeply for Python to compile") from None
         self.names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
         """The names that the file binds at module level."""
@@ -186,7 +187,7 @@ def module_at(path: Path, name: str, package: str = "") -> ModuleType:
     module = importlib.util.module_from_spec(spec)
     if package:  # for relative imports
         module.__package__ = package
-        module.__spec__ = None  # Python would warn that the spec names another package
+        module.__spec__ = ModuleSpec(f"{package}.{path.stem}", spec.loader, origin=spec.origin)
     sys.modules[name] = module
     exec(_compiled(path, path.read_bytes()), vars(module))  # noqa: S102 - this is the import
     return module

@@ -171,7 +171,7 @@ class SharedConnection:
 class AfterPowerLoss:
     """After a power loss, the storage can have this problem."""
 
-    problem: "Problem"
+    problem: Problem
     _: KW_ONLY
     lost: tuple[Operation, ...] = ()
     """The operations that had to survive but are missing, if the storage is simply in an earlier state."""

@@ -60,7 +60,7 @@ class Code(NamedTuple):
     stack_id: int
 
     @classmethod
-    def of(cls, report: FailpointReport) -> "Code":
+    def of(cls, report: FailpointReport) -> Code:
         return cls(report.label, report.stack_id)
 
 
@@ -214,7 +214,7 @@ def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
     raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
 
 
-def _wait_for_rest_of_job(run: WorkerRun, recorder: "_Recorder") -> float:
+def _wait_for_rest_of_job(run: WorkerRun, recorder: _Recorder) -> float:
     """Wait for a last job that may still be running after its effect. Return the time that it needed for that."""
     rows = run.target.rows()
     started = run.clock.poll()

@@ -29,7 +29,7 @@ class Confirmation(NamedTuple):
     reproduction: Reproduction
     detail: str = ""
 
-    def for_similar_findings(self, check_name: str) -> "Confirmation":
+    def for_similar_findings(self, check_name: str) -> Confirmation:
         """Return what this outcome of the named check says about similar reproducers, which are not run.
 
         A failure carries over. Otherwise, the report would prefer a similar finding, and so hide the failure.
@@ -63,7 +63,7 @@ def confirm(target: WorkerTarget, reproducer: Reproducer, script: Sequence[str],
     return Confirmation(Reproduction.NOT_SHOWN, f'it printed "{observations[-1]}"{limit}')
 
 
-def _run(target: WorkerTarget, script: Sequence[str], directory: Path) -> "subprocess.CompletedProcess[str]":
+def _run(target: WorkerTarget, script: Sequence[str], directory: Path) -> subprocess.CompletedProcess[str]:
     settings = target.bootstrap_settings
     path = directory / "reproducer.py"
     # The user gets the script without passwords, so run it that way.

@@ -17,15 +17,13 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.base.host.processes import process_tree
 from fencepost.base.host.threads import ThreadStatus, current_syscall
 from fencepost.deployment.protocol import map_shared_file
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.sleeping import lock_sleep
-
-ResultT = TypeVar("ResultT")
 
 FAST_POLL_S = 0.005  # while the clock is jumping; also how long a thread waits before it counts as idle
 FAST_FORWARD_POLL_S = 0.001
@@ -77,11 +75,11 @@ class _SharedTimes(ctypes.Structure):
     last_stall_ns: int  # by the warped clock
     is_fast_forwarding: bool
     # The rest is indexed by thread id.
-    is_waiting: "ctypes.Array[ctypes.c_bool]"
-    idle_at_ns: "ctypes.Array[ctypes.c_int64]"  # when it last found that it had nothing to do, by the real clock
-    waits_for_redis: "ctypes.Array[ctypes.c_bool]"
-    wait_ends_ns: "ctypes.Array[ctypes.c_int64]"  # how far the next jump may go, on the warped clock
-    is_exempt: "ctypes.Array[ctypes.c_bool]"
+    is_waiting: ctypes.Array[ctypes.c_bool]
+    idle_at_ns: ctypes.Array[ctypes.c_int64]  # when it last found that it had nothing to do, by the real clock
+    waits_for_redis: ctypes.Array[ctypes.c_bool]
+    wait_ends_ns: ctypes.Array[ctypes.c_int64]  # how far the next jump may go, on the warped clock
+    is_exempt: ctypes.Array[ctypes.c_bool]
 
 
 class TimeWarp:
@@ -196,7 +194,9 @@ class TimeWarp:
         finally:
             self._shared.is_exempt[thread_id] = False
 
-    def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None, source: WakeSource = WORKER) -> ResultT:
+    def wait[ResultT](
+        self, poll: Callable[[float], ResultT], timeout_s: float | None, source: WakeSource = WORKER
+    ) -> ResultT:
         """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout expires."""
         shared = self._shared
         thread_id = threading.get_native_id()

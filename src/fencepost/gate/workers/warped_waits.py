@@ -183,7 +183,7 @@ def _warped_receive(warp: TimeWarp, method: str) -> AbstractContextManager[None]
     return patched(socket.socket, method, receive)
 
 
-def _awaits_data(warp: TimeWarp, connection: socket.socket, peer: "_Peer", timeout_s: float | None) -> bool:
+def _awaits_data(warp: TimeWarp, connection: socket.socket, peer: _Peer, timeout_s: float | None) -> bool:
     """Wait until the socket has data. Return False on a timeout, unless only the skipped time has caused it."""
     poller = select.poll()
     poller.register(connection, select.POLLIN)
@@ -226,7 +226,7 @@ def _peer_of_descriptor(file: Any) -> _Peer:
         if stat.S_ISFIFO(os.fstat(descriptor).st_mode):
             return _Peer.PIPE
         connection = socket.socket(fileno=descriptor)
-    except (AttributeError, OSError, ValueError):  # not a socket; if it is not valid at all, the real call says so
+    except AttributeError, OSError, ValueError:  # not a socket; if it is not valid at all, the real call says so
         return _Peer.UNKNOWN
     try:
         return _peer_of(connection)

@@ -20,7 +20,7 @@ from fencepost.storage.interception.tracing import paused
 
 
 @contextlib.contextmanager
-def file_backend(directory: Path) -> Iterator["FileBackend"]:
+def file_backend(directory: Path) -> Iterator[FileBackend]:
     """Schedule the operations on the files in ``directory``, the working directory and the temporary directory.
 
     Files that actors use must be opened within the context. The interceptors in ``drivers`` stay below this patch, so

@@ -46,7 +46,7 @@ def _polling(real_lock: Callable[..., object]) -> Callable[..., object]:
         while True:
             try:
                 result = real_lock(file, attempt, *region)
-            except (BlockingIOError, PermissionError):  # POSIX allows either EAGAIN or EACCES for a held lock
+            except BlockingIOError, PermissionError:  # POSIX allows either EAGAIN or EACCES for a held lock
                 record(FileOperation(FileAction.TRY_LOCK, LOCKED_FILE))
                 if operation & fcntl.LOCK_NB:
                     raise

@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # the command line imports this package even on a platform th
 
 
 @contextlib.contextmanager
-def installed(sandbox: "RunSandbox") -> Iterator[None]:
+def installed(sandbox: RunSandbox) -> Iterator[None]:
     """Add the guard to a sandbox within the context, and then undo all patches and restore the environment."""
     from fencepost.storage.guard import drivers, sockets  # noqa: PLC0415 - they import asyncio and ssl, which is slow
 

@@ -34,7 +34,7 @@ ProxyStarter = Callable[[ServerURL], Endpoint]
 class _Installation:
     """Everything that the guard learns while it is installed."""
 
-    sandbox: "RunSandbox"
+    sandbox: RunSandbox
     storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     import_storages: dict[ServerKind, ServerURL] = field(default_factory=dict)
     owns_server: dict[ServerKind, bool] = field(default_factory=dict)
@@ -62,7 +62,7 @@ class Guard:
         self._start_proxy: ProxyStarter | None = None
         self._thread = _ThreadState()
 
-    def enforcing(self, sandbox: "RunSandbox") -> contextlib.AbstractContextManager[None]:
+    def enforcing(self, sandbox: RunSandbox) -> contextlib.AbstractContextManager[None]:
         """Decide for this sandbox within the context, starting without a storage. This patches no driver or socket."""
         return patched(self, "_installation", _Installation(sandbox))
 

@@ -28,8 +28,8 @@ NO_THREAD = -1
 """The value of ``Recording.paused_in`` for a call that is held up without occupying a thread."""
 
 # This state is global for the same reason as the listeners of failpoints: the standard library passes no context along.
-_current: ContextVar["Recording | None"] = ContextVar("recording", default=None)
-_active: list["Recording"] = []
+_current: ContextVar[Recording | None] = ContextVar("recording", default=None)
+_active: list[Recording] = []
 
 
 class Recording:
@@ -40,7 +40,7 @@ class Recording:
 
     __slots__ = ("_token", "coroutine", "is_active", "paused_in", "thread", "trace")
 
-    _token: Token["Recording | None"]
+    _token: Token[Recording | None]
 
     def __init__(self, trace: CallTrace) -> None:
         self.trace = trace

@@ -105,9 +105,9 @@ class PostgresBackend(ProxyObserver):
         load_parser()
         return self._analyzer_cache.analyzer().catalog
 
-    def learn_from(self, earlier: "PostgresBackend") -> None:
+    def learn_from(self, earlier: PostgresBackend) -> None:
         """Give statements the footprints that they had with an earlier backend, so that a search can go on."""
-        self._analyzer_cache.analyzer().learn_from(earlier._analyzer_cache.analyzer())  # noqa: SLF001 - the same class
+        self._analyzer_cache.analyzer().learn_from(earlier._analyzer_cache.analyzer())
 
     def forget_catalog(self) -> None:
         """Take note that the schema may have been changed, other than through the proxy."""

@@ -39,14 +39,14 @@ class PostgresDatabase:
         self._connect = connect
 
     @contextlib.contextmanager
-    def seed(self) -> Iterator["PostgresSeed"]:
+    def seed(self) -> Iterator[PostgresSeed]:
         client = Client(self._connect, SETTINGS)
         with contextlib.closing(client), seeding(lambda: PostgresSeed(self._proxy, client, restorable_rows)) as seed:
             yield seed
 
 
 @contextlib.contextmanager
-def seeding(create: Callable[[], "PostgresSeed"]) -> Iterator["PostgresSeed"]:
+def seeding(create: Callable[[], PostgresSeed]) -> Iterator[PostgresSeed]:
     """Create a seed, and undo all changes to the database at the end of the context."""
     try:
         seed = create()

@@ -39,7 +39,7 @@ class Position(NamedTuple):
     is_cached: bool
     """Whether each session reserves several values at once."""
 
-    def after(self, last_value: int) -> "Position":
+    def after(self, last_value: int) -> Position:
         return self._replace(last_value=last_value, is_called=True)
 
 

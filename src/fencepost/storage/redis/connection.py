@@ -51,7 +51,7 @@ class AdminConnection:
             if url.password:
                 self.execute("AUTH", url.user or "default", url.password)
             self.execute("PING")  # fails while the server is still reading its log
-        except (OSError, RedisError):
+        except OSError, RedisError:
             self.close()
             raise
 

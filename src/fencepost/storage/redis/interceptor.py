@@ -119,7 +119,7 @@ class RedisInterceptor(Interceptor):
         """Return the watched server if this is a socket that is connected to it."""
         try:
             peer = connection.getpeername()
-        except (AttributeError, OSError):  # not a socket, or not connected
+        except AttributeError, OSError:  # not a socket, or not connected
             return None
         if self.server is None or not isinstance(peer, tuple):
             return None

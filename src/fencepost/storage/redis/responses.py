@@ -123,7 +123,7 @@ def _peek(connection: socket.socket) -> bytes:
         return b""
     try:
         return _socket.socket.recv(connection, MAX_PEEK_BYTES, socket.MSG_PEEK | socket.MSG_DONTWAIT)
-    except (BlockingIOError, TimeoutError):  # another thread has read it
+    except BlockingIOError, TimeoutError:  # another thread has read it
         return b""
 
 

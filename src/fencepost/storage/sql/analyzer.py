@@ -59,9 +59,9 @@ class Analyzer:
             return effects
         return replace(effects, is_opaque=True)
 
-    def learn_from(self, earlier: "Analyzer") -> None:
+    def learn_from(self, earlier: Analyzer) -> None:
         """Take over which columns an analyzer of the same schema has seen to change."""
-        self._schema.reassigned |= earlier._schema.reassigned  # noqa: SLF001 - the same class
+        self._schema.reassigned |= earlier._schema.reassigned
         self._cached_effects.cache_clear()
 
     def distrust_catalog(self) -> None:

@@ -18,7 +18,7 @@ from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.effects import Effects
 from fencepost.storage.sqlite import data
 from fencepost.storage.sqlite.calls import CallHandler, Fetch, SqliteCall, routed_to
-from fencepost.storage.sqlite.connections import RoutedConnection, is_open, query_unseen, reset, transaction_control
+from fencepost.storage.sqlite.connections import RoutedConnection, is_open, query_unseen, reset
 from fencepost.storage.sqlite.locks import Lock
 from fencepost.storage.sqlite.responses import Responder, is_busy_error
 from fencepost.storage.sqlite.schema_changes import has_nothing_to_do, schema_version
@@ -34,7 +34,7 @@ class AnalyzedFile:
 
 
 @contextlib.contextmanager
-def scheduled_sqlite() -> Iterator["SqliteBackend"]:
+def scheduled_sqlite() -> Iterator[SqliteBackend]:
     """Yield the backend for all connections that a ``SqliteInterceptor`` has opened, or opens within the context."""
     backend = SqliteBackend()
     with routed_to(backend):
@@ -324,7 +324,7 @@ def _expire_statements(connection: sqlite3.Connection) -> None:
 
 
 def _roll_back(connection: sqlite3.Connection) -> None:
-    if transaction_control(connection) is not True:
+    if connection.autocommit is not True:
         _sqlite3.Connection.rollback(connection)
     elif connection.in_transaction:  # with `autocommit=True`, that method does nothing
         query_unseen(connection, "ROLLBACK")

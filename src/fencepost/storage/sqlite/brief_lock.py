@@ -13,7 +13,7 @@ from fencepost.storage.sqlite.responses import is_busy_error
 
 
 @contextlib.contextmanager
-def brief_lock() -> Iterator["BriefLock"]:
+def brief_lock() -> Iterator[BriefLock]:
     """Yield a lock that is not taken yet. It sees the statements of all intercepted connections within the context."""
     lock = BriefLock()
     with routed_to(lock), contextlib.closing(lock):

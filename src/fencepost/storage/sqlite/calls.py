@@ -15,13 +15,11 @@ from typing import Any, Literal, Protocol, Self, cast
 from fencepost.base.patching.attributes import patched
 from fencepost.drivers.sqlite import patch_sqlite
 from fencepost.storage.sqlite.connections import (
-    LEGACY_TRANSACTION_CONTROL,
     RoutedConnection,
     begins_implicitly,
     extended,
     is_open,
     reset,
-    transaction_control,
 )
 
 _BEGINS_IMPLICITLY = re.compile(r"\s*(INSERT|UPDATE|DELETE|REPLACE)", re.IGNORECASE)
@@ -114,7 +112,7 @@ class RoutedCursor(_sqlite3.Cursor):
             super().executescript(script)
             return self
 
-        with _ending(connection, "COMMIT", applies=transaction_control(connection) == LEGACY_TRANSACTION_CONTROL):
+        with _ending(connection, "COMMIT", applies=connection.autocommit == sqlite3.LEGACY_TRANSACTION_CONTROL):
             super().executescript("")  # as any script, it first commits
         for statement in split_script(script):
             with _executing(SqliteCall(connection, statement)):
@@ -179,11 +177,11 @@ class _Overrides:
         return _Overrides.cursor(self).executescript(script)
 
     def commit(self: Any) -> None:
-        with _ending(self, "COMMIT", applies=transaction_control(self) is not True):
+        with _ending(self, "COMMIT", applies=self.autocommit is not True):
             _sqlite3.Connection.commit(self)
 
     def rollback(self: Any) -> None:
-        with _ending(self, "ROLLBACK", applies=transaction_control(self) is not True):
+        with _ending(self, "ROLLBACK", applies=self.autocommit is not True):
             _sqlite3.Connection.rollback(self)
 
     def __exit__(self: Any, error_type: type[BaseException] | None, *_: object) -> Literal[False]:
@@ -278,7 +276,7 @@ def _runs_in_transaction(connection: sqlite3.Connection, sql: str) -> bool:
     return begins_implicitly(connection) and _BEGINS_IMPLICITLY.match(sql) is not None
 
 
-def _each_as_a_call(connection: RoutedConnection, sql: str, rows: Iterator[Any]) -> Generator[Any, None, None]:
+def _each_as_a_call(connection: RoutedConnection, sql: str, rows: Iterator[Any]) -> Generator[Any]:
     """Yield the rows of ``executemany``. It executes and commits each one before it asks for the next."""
     for row in rows:
         with _executing(SqliteCall(connection, sql, row)):

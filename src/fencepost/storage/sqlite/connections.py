@@ -12,9 +12,6 @@ from typing import Any
 from fencepost.base.patching.attributes import patched
 from fencepost.storage.sqlite.library import database_pointer, has_busy_timeout
 
-LEGACY_TRANSACTION_CONTROL = -1
-"""The default of ``Connection.autocommit``, and the only behavior before Python 3.12."""
-
 _SHARES_MEMORY = re.compile(r"[?&](cache=shared|vfs=memdb)")
 
 
@@ -76,13 +73,9 @@ def waits_for_locks(connection: RoutedConnection) -> bool:
     return has_busy_timeout(database_pointer(connection))
 
 
-def transaction_control(connection: sqlite3.Connection) -> int:
-    return getattr(connection, "autocommit", LEGACY_TRANSACTION_CONTROL)
-
-
 def begins_implicitly(connection: sqlite3.Connection) -> bool:
     """Return whether ``sqlite3`` begins a transaction before a statement that changes rows."""
-    return transaction_control(connection) == LEGACY_TRANSACTION_CONTROL and connection.isolation_level is not None
+    return connection.autocommit == sqlite3.LEGACY_TRANSACTION_CONTROL and connection.isolation_level is not None
 
 
 def query_unseen(connection: sqlite3.Connection, sql: str) -> list[Any]:

@@ -24,7 +24,7 @@ def read_content(file_name: str, data: bytes) -> LogicalContent | None:
             content[Part(PartKind.METADATA, "sqlite_master", file_name)] = schema
             for table, kind in _tables(connection).items():
                 content[Part(kind, table, file_name)] = _rows(connection, table)
-    except (sqlite3.DatabaseError, UnicodeDecodeError):
+    except sqlite3.DatabaseError, UnicodeDecodeError:
         return None
     for pragma, field in HEADER_FIELDS.items():
         if value := int.from_bytes(data[field]):

@@ -38,10 +38,8 @@ class _Pins:
     def apply(self, connection: sqlite3.Connection) -> None:
         """Set the pragmas on a new connection, and keep them from being changed."""
         script = "".join(f"PRAGMA {name} = {value};" for name, value in self.pragmas.items() if value)
-        with contextlib.ExitStack() as stack:
-            # With `autocommit=False` (Python 3.12) a transaction is always open, in which these pragmas have no effect.
-            if hasattr(connection, "autocommit"):
-                stack.enter_context(patched(connection, "autocommit", value=True))
+        # With `autocommit=False` a transaction is always open, in which these pragmas have no effect.
+        with patched(connection, "autocommit", value=True):
             sqlite3.Connection.executescript(connection, script)  # a subclass may override the method
         connection.set_authorizer(self._authorize)
 

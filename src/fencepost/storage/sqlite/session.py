@@ -14,7 +14,6 @@ from fencepost.storage.sqlite.connections import (
     begins_implicitly,
     files_of,
     query_unseen,
-    transaction_control,
     waits_for_locks,
 )
 from fencepost.storage.sqlite.data import Data, everything
@@ -185,7 +184,7 @@ class SqliteSession:
 
     def _inherit_transaction(self, connection: sqlite3.Connection) -> None:
         """Assume the worst of a transaction that has begun earlier, unless the connection is always within one."""
-        if transaction_control(connection) is False:
+        if connection.autocommit is False:
             self.locks.continue_transaction(Lock.SHARED)
         else:
             self.locks.change(everything(writes=True))

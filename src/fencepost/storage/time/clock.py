@@ -253,7 +253,7 @@ class VirtualClock(Interceptor):
         """Tell the calls within the context that Fencepost itself holds a lock, and will release it if they wait."""
         return patched(self, "_has_outside_holder", value=True)
 
-    def skip_async_sleeps(self, loop: "asyncio.AbstractEventLoop", task: "asyncio.Future[Any]") -> None:
+    def skip_async_sleeps(self, loop: asyncio.AbstractEventLoop, task: asyncio.Future[Any]) -> None:
         """Extend ``skipping_sleeps`` to ``asyncio.sleep`` in one task. Other tasks keep sleeping in real time.
 
         This patches only ``loop``, which must belong to Fencepost. For each loop, only the latest task is affected.

@@ -76,7 +76,7 @@ def _is_read_by_code_under_test(frame: FrameType | None) -> bool:
     return frame is not None and is_under_test(frame)
 
 
-def advance_loop_time(loop: "asyncio.AbstractEventLoop", seconds: float) -> None:
+def advance_loop_time(loop: asyncio.AbstractEventLoop, seconds: float) -> None:
     """Move ``loop.time()`` forward, and all of the loop's timers with it, so that none of them expires early.
 
     Here, everyone must see the same time, because the code under test passes its deadlines to the loop.

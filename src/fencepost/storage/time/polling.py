@@ -2,12 +2,11 @@
 
 import sys
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import asyncio
 
-ResultT = TypeVar("ResultT")
 
 # Longer than a local server needs for a statement that is not blocked, and short enough for thousands of trials.
 POLL_INTERVAL_S = 0.002
@@ -35,7 +34,7 @@ class polling:  # noqa: N801 - named like a function, as `contextlib.suppress` i
         self._schedule()
 
 
-async def await_polling(awaitable: Awaitable[ResultT], poll: Callable[[], object]) -> ResultT:
+async def await_polling[ResultT](awaitable: Awaitable[ResultT], poll: Callable[[], object]) -> ResultT:
     """Await ``awaitable``, and call ``poll`` at short intervals until it is done."""
     with polling(poll):
         return await awaitable

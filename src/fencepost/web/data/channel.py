@@ -48,7 +48,7 @@ class Channel:
     def fileno(self) -> int:
         return self._socket.fileno()
 
-    def send(self, message: object, attachments: Sequence["Channel"] = ()) -> None:
+    def send(self, message: object, attachments: Sequence[Channel] = ()) -> None:
         """Send a message. The attached channels stay open here, too, and may be closed at once."""
         payload = pickle.dumps(message)
         header = _HEADER.pack(len(payload))
@@ -65,7 +65,7 @@ class Channel:
         message, _ = self.receive_with_attachments()
         return message
 
-    def receive_with_attachments(self) -> tuple[Any, list["Channel"]]:
+    def receive_with_attachments(self) -> tuple[Any, list[Channel]]:
         descriptors = array.array(_DESCRIPTOR_TYPE)
         room = _socket.CMSG_SPACE((MAX_ATTACHMENTS + 1) * descriptors.itemsize)
         try:
@@ -85,7 +85,7 @@ class Channel:
         """Wait until a message arrives or the other end is closed. The kernel measures the time."""
         return _is_readable(self.fileno(), timeout_s)
 
-    def ask(self, message: object, attachments: Sequence["Channel"] = ()) -> Any:
+    def ask(self, message: object, attachments: Sequence[Channel] = ()) -> Any:
         self.send(message, attachments)
         return self.receive()
 

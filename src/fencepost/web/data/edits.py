@@ -28,7 +28,7 @@ class SourceEdit:
     """The whole file without any edit."""
     caveats: tuple[str, ...] = ()
     """What may go wrong where no retest looks."""
-    milder: "SourceEdit | None" = None
+    milder: SourceEdit | None = None
     """What to try in its place if it causes a deadlock."""
     locks_in_turn: str = ""
     """The table of which it makes a loop lock one row after another, however many rounds the tests have."""

@@ -65,7 +65,7 @@ class Trail:
     """A hash that tells two races of these functions apart."""
     former_hash: str = ""
     """One hash of all that code, which an accepted entry may have in place of these."""
-    former: "Trail | None" = None
+    former: Trail | None = None
     """The trail of ``ReadWindow.former``, which an accepted entry may have in place of this one."""
 
 

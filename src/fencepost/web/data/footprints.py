@@ -51,10 +51,10 @@ class Footprint:
     def updated(self) -> frozenset[str]:
         return frozenset(table for table, _ in self.changed)
 
-    def writes_like(self, other: "Footprint") -> bool:
+    def writes_like(self, other: Footprint) -> bool:
         return (self.inserted, self.deleted, self.changed) == (other.inserted, other.deleted, other.changed)
 
-    def shares_lock(self, other: "Footprint") -> bool:
+    def shares_lock(self, other: Footprint) -> bool:
         """Return whether one of the two asks for a lock in a table that the other uses."""
         return bool(self.locked & (other.read | other.written) or other.locked & (self.read | self.written))
 

@@ -138,7 +138,7 @@ class Sightings:
     fixtures: Mapping[str, str] = field(default_factory=dict)
     """An edit that affects a fixture, by the name of the fixture."""
 
-    def joined(self, later: "Sightings") -> "Sightings":
+    def joined(self, later: Sightings) -> Sightings:
         return Sightings(self.reason_for_all or later.reason_for_all, {**later.fixtures, **self.fixtures})
 
 

@@ -151,7 +151,7 @@ def parse_effects(lines: Iterable[str]) -> dict[str, object]:
             raise ConfigError(f"invalid entry {line!r} in fencepost_effects; expected a path such as shop.bank.charge")
         try:
             effects[path] = ast.literal_eval(result or "None")
-        except (ValueError, SyntaxError, TypeError):
+        except ValueError, SyntaxError, TypeError:
             raise ConfigError(f"invalid result of {path} in fencepost_effects; expected a Python literal") from None
     return effects
 

@@ -71,7 +71,7 @@ def _parse_value(name: str, text: str) -> object:
         return _BOOLEANS[text.lower()]
     try:
         return ast.literal_eval(text)
-    except (ValueError, SyntaxError, TypeError):
+    except ValueError, SyntaxError, TypeError:
         if text.startswith(("[", "(", "{", "'", '"')):
             raise ConfigError(f"the value of the setting {name} is not a valid Python literal") from None
         return text

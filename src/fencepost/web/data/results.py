@@ -107,7 +107,7 @@ class EndpointResult:
         blockers = [obstacle for obstacle in self.obstacles if obstacle.tolerance not in tolerated]
         return [obstacle for obstacle in blockers if not (is_sqlite_only and isinstance(obstacle, Mismatch))]
 
-    def add(self, other: "EndpointResult") -> None:
+    def add(self, other: EndpointResult) -> None:
         self.writing_requests += other.writing_requests
         self.examined_requests += other.examined_requests
         self.writes_sessions |= other.writes_sessions
@@ -163,7 +163,7 @@ class Edits:
         writers = [unit for unit in self.units if unit.writes]
         return [unit for unit in writers if unit.is_affected or (self.reasons_for_all and not unit.is_recorded)]
 
-    def add(self, other: "Edits") -> None:
+    def add(self, other: Edits) -> None:
         self.is_idle |= other.is_idle
         self.units += other.units
         self.later_failures |= {
@@ -196,7 +196,7 @@ class Pairs:
     left_out: set[Pair] = field(default_factory=set)
     """The pairs that exceeded the budget, had too many other requests between them, or lack a recording."""
 
-    def add(self, other: "Pairs") -> None:
+    def add(self, other: Pairs) -> None:
         for pair, races in other.raced.items():
             self.raced.setdefault(pair, []).extend(races)
         self.unstaged = {pair: why for pair, why in (other.unstaged | self.unstaged).items() if pair not in self.raced}
@@ -327,7 +327,7 @@ class Results:
             if endpoint.obstacles:
                 endpoint.test_to_accept = test
 
-    def add(self, other: "Results") -> None:
+    def add(self, other: Results) -> None:
         self.requests += other.requests
         for name, result in other.endpoints.items():
             self.endpoint(name).add(result)

@@ -23,7 +23,7 @@ from fencepost.web.data.retests import Conduct
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.units import Retry
 from fencepost.web.examiner.conduct import note_conduct
-from fencepost.web.examiner.notes import HarmfulT, Note, is_open
+from fencepost.web.examiner.notes import Note, is_open
 from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
@@ -288,7 +288,9 @@ class Examination:
             self._trials.known += [race.harm for race in races]
         self._add_findings(races, explain)
 
-    def _add_findings(self, found: Sequence[HarmfulT], explain: Callable[[HarmfulT], Finding]) -> None:
+    def _add_findings[HarmfulT: (HarmfulRace, HarmfulCrash)](
+        self, found: Sequence[HarmfulT], explain: Callable[[HarmfulT], Finding]
+    ) -> None:
         for harmful in found:
             finding = explain(harmful)
             if is_open(harmful.harm):

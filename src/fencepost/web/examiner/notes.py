@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Generic, TypeVar
 
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.jobs import NoteCause, OpenNote
@@ -17,8 +16,6 @@ from fencepost.web.scenarios.races import HarmfulRace
 from fencepost.web.scenarios.readers import Reader
 from fencepost.web.triage.harm import Harm
 
-HarmfulT = TypeVar("HarmfulT", HarmfulRace, HarmfulCrash)
-
 
 def is_open(harm: Harm) -> bool:
     """Return whether rows are wrong, and nothing has shown or refuted a consequence."""
@@ -26,7 +23,7 @@ def is_open(harm: Harm) -> bool:
 
 
 @dataclass(frozen=True)
-class Note(Generic[HarmfulT]):
+class Note[HarmfulT: (HarmfulRace, HarmfulCrash)]:
     """A race or a crash that ``is_open``, and its finding."""
 
     harmful: HarmfulT

@@ -100,7 +100,7 @@ def _calls_at(site: CallSite) -> tuple[tuple[ast.Call, frozenset[str]], ...]:
 def _parse(path: str) -> ast.Module:
     try:
         return ast.parse("".join(linecache.getlines(path)))
-    except (SyntaxError, ValueError):  # the lines of a template have the path of its file
+    except SyntaxError, ValueError:  # the lines of a template have the path of its file
         return ast.parse("")
 
 

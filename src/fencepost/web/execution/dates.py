@@ -52,7 +52,7 @@ class _Written(NamedTuple):
     span: float
     """How far the clocks of its replays have advanced."""
 
-    def distance_to(self, other: "_Written") -> float:
+    def distance_to(self, other: _Written) -> float:
         """Return how far two times are apart, if they were taken from the same clock.
 
         The clock of a replay starts at the same time in each run, but that of the database goes on.
@@ -60,7 +60,7 @@ class _Written(NamedTuple):
         difference = self.value - other.value
         return min(abs(difference), abs(difference - (self.ended - other.ended)))
 
-    def may_equal(self, other: "_Written", tolerance: float) -> bool:
+    def may_equal(self, other: _Written, tolerance: float) -> bool:
         are_whole_minutes = self.value % MINUTE_S == other.value % MINUTE_S == 0  # the code may cut off the seconds
         slack = max(self.span, other.span) + (MINUTE_S if are_whole_minutes else tolerance)
         return self.distance_to(other) <= slack

@@ -80,7 +80,7 @@ class Replayer:
         if shared:
             shared.note_use(self._branch)
 
-    def edited(self, edits: Remedy) -> "Replayer":
+    def edited(self, edits: Remedy) -> Replayer:
         """Return a replayer for the same request and the same copy, with edited code. The caller must close it."""
         ours, theirs = Channel.pair()
         twin = Replayer(self.recording, ours)

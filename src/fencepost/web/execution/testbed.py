@@ -109,7 +109,7 @@ class Testbed:
         """Suppress an obstacle, for runs that could only have added to what is known."""
         try:
             yield
-        except (NotExamined, Inconclusive):
+        except NotExamined, Inconclusive:
             self.recover(parts)
 
     def recover(self, parts: Sequence[ActorPart]) -> None:
@@ -118,7 +118,7 @@ class Testbed:
             part.replayer.end_replays()
         self.seed.restore(self.seed.contents)
 
-    def excuse_invariants(self, part: ActorPart, correct: Sequence["RequestRun"]) -> None:
+    def excuse_invariants(self, part: ActorPart, correct: Sequence[RequestRun]) -> None:
         """Excuse the invariants that fail before any request, or after one of these correct runs."""
         if part.replayer.recording.invariants:
             with self.executor([ActorPart(part.replayer, checks_invariants=True)]) as executor:
@@ -126,7 +126,7 @@ class Testbed:
             for run in correct:
                 self.excused |= run.violations
 
-    def run(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> "RequestRun":
+    def run(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> RequestRun:
         """Follow the schedule, and then let the remaining parts take their turns. A known run is not repeated.
 
         With ``may_resume``, all parts but the last may have the random values and the times of an earlier run.
@@ -147,7 +147,7 @@ class Testbed:
         self._recalls[tuple(parts)].add(observation.execution)
         self._runs[tuple(parts), observation.execution.schedule] = RequestRun(self, observation)
 
-    def run_anew(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> "RequestRun":
+    def run_anew(self, *parts: ActorPart, schedule: Schedule = (), may_resume: bool = False) -> RequestRun:
         """Like ``run``, but for seeing what differs from an earlier time."""
         with self.executor(parts) as executor:
             executor.may_resume = may_resume
@@ -176,7 +176,7 @@ class Testbed:
         """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
         return table not in self._consulted and is_named_like_log(self.seed.catalog.tables[table])
 
-    def learn(self, one: "RequestRun", other: "RequestRun") -> None:
+    def learn(self, one: RequestRun, other: RequestRun) -> None:
         """Take note of the values that differ between two runs of the same schedule."""
         self._dates.learn(one.observation, other.observation)
         self.normalizer.learn(one.observation, other.observation)

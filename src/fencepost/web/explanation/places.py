@@ -26,7 +26,6 @@ The one to fix is the one without the lock.
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from fencepost.base.call_sites import CallStack
 from fencepost.findings.diagnostics import Excerpt, Location
@@ -54,8 +53,6 @@ from fencepost.web.triage.races import judge_race
 MAX_STRETCHES = 8
 """How many stretches of one request are searched for the stale read. Each costs a run."""
 
-_T = TypeVar("_T")
-
 
 @dataclass(frozen=True)
 class FixSite:
@@ -75,7 +72,7 @@ class SoloStep:
     statement: Statement | None = None
 
     @classmethod
-    def of(cls, statement: Statement) -> "SoloStep":
+    def of(cls, statement: Statement) -> SoloStep:
         return cls(statement.began, statement.request.stack, statement)
 
 
@@ -88,7 +85,7 @@ class ReadWindow:
     read: Statement
     act: SoloStep
     place: FixSite
-    former: "ReadWindow | None" = None
+    former: ReadWindow | None = None
     """The guess that a replay has replaced by this window. An accepted entry may have the trail of that guess."""
 
     @property
@@ -165,7 +162,7 @@ def _is_same_harm(judgment: Judgment, harm: Harm) -> bool:
     return harm.symptom in (judgment.symptom, Symptom.BROKEN)  # only a third request shows the latter
 
 
-def earliest_harmful(stretch: Sequence[_T], does_harm: Callable[[_T], bool]) -> _T | None:
+def earliest_harmful[T](stretch: Sequence[T], does_harm: Callable[[T], bool]) -> T | None:
     """Return the earliest read of a stretch after which the other request does harm. Each question costs a run.
 
     A later pause leaves more reads stale, so it mostly does the same harm. But two stale reads may cancel out: a stale

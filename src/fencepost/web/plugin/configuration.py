@@ -107,7 +107,7 @@ def scope_of(config: pytest.Config) -> Scope:
 def _is_sqlite_only(config: pytest.Config) -> bool:
     try:
         return bool(config.getini("fencepost_sqlite_only"))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ConfigError("fencepost_sqlite_only must be true or false") from None
 
 

@@ -141,7 +141,7 @@ class RegressionTests:
         return True
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None]:
         """Report a failure in the terms of requests, and an obstacle as inconclusive.
 
         To ``race``, a replay that gives up looks like an actor that fails. But it says nothing about the bug.

@@ -126,7 +126,7 @@ class ReportingHooks:
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:
                 results = service.ask(Collect())
-        except (EOFError, OSError):
+        except EOFError, OSError:
             results = self._monitor.results
             results.failures.append(SERVICE_DIED)
         if self._terminal is not None and not hasattr(self._terminal, "build_summary_stats_line"):

@@ -83,7 +83,7 @@ class _Fork:
         """Return why the pass has ended early, or an empty string."""
         try:
             return str(self.channel.ask(order))
-        except (EOFError, OSError):
+        except EOFError, OSError:
             return "a test has ended the process"
 
     def close(self) -> None:

@@ -7,15 +7,13 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
-from typing import Any, Generic, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from fencepost.base.patching.attributes import patched
 
-OriginT = TypeVar("OriginT")
 
-
-class Handoffs(Generic[OriginT]):
+class Handoffs[OriginT]:
     """Follows work to a new thread, into a pool, and through a ``queue.Queue``."""
 
     def __init__(self, current: Callable[[], OriginT | None]) -> None:

@@ -30,7 +30,7 @@ class RequestTrace:
 
     def __init__(
         self,
-        outer: "RequestTrace | None" = None,
+        outer: RequestTrace | None = None,
         is_new_query: Callable[[Hashable], bool] | None = None,
         callers: CallStack | None = None,
     ) -> None:
@@ -74,7 +74,7 @@ class RequestTrace:
         """The names of the SQL functions that may write, by database."""
 
     @property
-    def with_outer(self) -> list["RequestTrace"]:
+    def with_outer(self) -> list[RequestTrace]:
         return [self, *(self.outer.with_outer if self.outer else ())]
 
     @property

@@ -50,18 +50,18 @@ class RequestActor:
 
     part: ActorPart
     alone: RequestRun
-    dispatcher: "Dispatcher"
+    dispatcher: Dispatcher
 
     def __call__(self) -> Result:
         with working(for_actors=False):  # this only relays, and the replay has a sandbox of its own
             return self.dispatcher.serve(self)
 
-    def crashes(self) -> list["RequestActor"]:
+    def crashes(self) -> list[RequestActor]:
         """Return a variant for each commit and each effect after which more is to come. Its process dies there."""
         points = crash_points(self.alone, self.part.replayer.recording.delivery.retry)
         return [replace(self, part=replace(self.part, crashes_after=steps)) for steps in points]
 
-    def later(self, *, seconds: float) -> "RequestActor":
+    def later(self, *, seconds: float) -> RequestActor:
         """Return a variant whose clock is ahead, so that timeouts have expired."""
         return replace(self, part=replace(self.part, delay_s=seconds))
 

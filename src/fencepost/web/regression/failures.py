@@ -27,7 +27,7 @@ def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor], comm
     first, second = requests[0], requests[1]
     try:
         run = first.alone.testbed.run(first.part, second.part, schedule=parse_schedule(error.schedule, len(requests)))
-    except (NotExamined, Inconclusive):  # an actor may do more than make its request
+    except NotExamined, Inconclusive:  # an actor may do more than make its request
         return
     error.diagnostic = _with_timeline(error.diagnostic, run).printable()
     command = command_for(first.part.replayer.recording.test)

@@ -40,7 +40,7 @@ class Marked:
     settings: Mapping[str, object]
 
     @classmethod
-    def on(cls, item: pytest.Item) -> "Marked":
+    def on(cls, item: pytest.Item) -> Marked:
         match item.get_closest_marker(MARKER):
             case pytest.Mark(args=(str(test), *others), kwargs=options) if options.keys() <= {"settings"}:
                 return cls(test, list(map(str, others)), dict(options.get("settings", {})))

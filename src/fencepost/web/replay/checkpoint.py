@@ -72,7 +72,7 @@ class Checkpoint:
             if not self._channel.is_ready(DETACH_TIMEOUT_S):
                 raise Aborted("cannot be replayed: the fork of its test hangs, perhaps on a lock of another thread")
             self.clock = self._channel.receive()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             raise Aborted("cannot be replayed: the fork of its test has exited") from None
         self._reap()
 

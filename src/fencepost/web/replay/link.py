@@ -46,7 +46,7 @@ class ExaminerLink:
         with self._lock:
             try:
                 reply = self._channel.ask(message)
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 _exit(1)
             if isinstance(reply, Crash):
                 self.end(Crash())

@@ -61,7 +61,7 @@ def _cached_libraries() -> Iterator[str]:
     try:
         content = LOADER_CACHE.read_bytes()
         cache = content[content.index(_CACHE_MAGIC) :]  # before glibc 2.32, an older format comes first
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
     (count,) = _CACHE_HEADER.unpack_from(cache)
     entries = cache[_CACHE_HEADER.size :][: count * _CACHE_ENTRY.size]

@@ -14,7 +14,7 @@ import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from fencepost.base.host import fork_safe_environment
 from fencepost.base.private import UnsupportedRelease, blaming_release
@@ -67,7 +67,6 @@ MIGRATION_GC_THRESHOLD = 50_000
 With the default, collections would keep going over the heap of the test process, and copy its pages.
 """
 
-_T = TypeVar("_T")
 
 _REDIRECTIONS: dict[OrmName, type[Redirection]] = {
     OrmName.DJANGO: DjangoRedirection,
@@ -271,7 +270,7 @@ def _reap_children() -> None:
             pass
 
 
-def _attempt(complaint: str, function: Callable[[_T], object], argument: _T) -> object:
+def _attempt[T](complaint: str, function: Callable[[T], object], argument: T) -> object:
     """Return the result of a function, or else the reason why the request is not examined."""
     try:
         with blaming_release():

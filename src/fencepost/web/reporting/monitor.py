@@ -89,7 +89,7 @@ class Monitor:
             with contextlib.closing(Channel.connect(self._path)) as service:  # Ctrl-C could leave an old one unusable
                 status: BacklogStatus = service.ask(question)
                 results = service.ask(Collect()) if status.revision != self._revision else None
-        except (EOFError, OSError):
+        except EOFError, OSError:
             return None
         if results is not None:
             self._revision = status.revision

@@ -38,7 +38,7 @@ class _Origin:
             key, (endpoints, tests, is_pair, budget) = json.loads(text)
             sighting = Sighting(endpoints=tuple(endpoints), tests=tuple(tests), is_pair=is_pair, budget=budget)
             return cls(Key(*key), sighting)
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
 
     def render(self) -> str:

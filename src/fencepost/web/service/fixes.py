@@ -18,7 +18,6 @@ Invariants
 
 from collections.abc import Generator, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 from fencepost.schedules.executions import Refusal
 from fencepost.web.data.channel import Channel
@@ -36,10 +35,9 @@ MAX_KEPT_JOBS = 64
 MAX_ATTEMPTS = 6
 """How many remedies are tried for one error."""
 
-_T = TypeVar("_T")
 Batch = list[tuple[Job, list[Channel]]]
 """Retests that may run at the same time, each with its checkpoints."""
-_Retests = Generator[Batch, None, _T]
+type _Retests[T] = Generator[Batch, None, T]
 """A search that yields each batch, and goes on once that has ended."""
 
 

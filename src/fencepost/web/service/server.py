@@ -145,7 +145,7 @@ class Service:
                 state = _next_stage(examiner, taken)
             except ConfigError as error:
                 state = _failure(taken, UnsupportedStack(f"cannot be replayed without a PostgreSQL server ({error})"))
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 if examiner is not None:
                     examiner.close()
                 examiner = None

@@ -74,7 +74,7 @@ class UsualAnswer:
     """False if the caller gains nothing by it, as when a function switches off a dead feed and then raises."""
 
     @property
-    def literal(self) -> "UsualAnswer":
+    def literal(self) -> UsualAnswer:
         """The answer without its other successes. Users keep regression tests whose ``is_accepted`` means this."""
         return UsualAnswer(self.outline, self.quiet_refusal)
 
@@ -204,7 +204,7 @@ class SerialBaseline:
         return runs
 
     @property
-    def literal(self) -> "SerialBaseline":
+    def literal(self) -> SerialBaseline:
         """The baseline as a regression test sees it; see ``UsualAnswer.literal``."""
         return replace(self, answers=[answer.literal for answer in self.answers])
 

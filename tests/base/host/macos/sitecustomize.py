@@ -28,7 +28,7 @@ THREAD_ID_OFFSET = 2**32  # the id of a thread has 64 bits, and is never that of
 
 OS_NAMES = """
     copy_file_range eventfd fdatasync getresgid getresuid getxattr listxattr memfd_create pidfd_open pipe2 posix_fadvise
-    posix_fallocate removexattr sched_getaffinity sched_setaffinity setxattr splice unshare waitid
+    posix_fallocate removexattr sched_getaffinity sched_setaffinity setxattr splice unshare
     O_DIRECT O_NOATIME O_PATH O_TMPFILE ST_NODEV ST_NOEXEC
 """
 SOCKET_NAMES = "AF_NETLINK MSG_MORE MSG_NOSIGNAL SO_PEERCRED SOCK_CLOEXEC SOCK_NONBLOCK TCP_CORK TCP_QUICKACK"
@@ -179,7 +179,7 @@ def read_proc(path):
 def state_in(directory):
     try:
         return read_proc(f"{directory}/stat").rpartition(")")[2].split()[0]
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return ""
 
 
@@ -199,7 +199,7 @@ def proc_pidinfo(pid, flavor, argument, buffer, size):
     state = {"R": 1, "T": 2, "S": 3, "D": 4}.get(state_in(f"{pid}/task/{thread}"))
     try:
         cpu_ns = int(read_proc(f"{pid}/task/{thread}/schedstat").split()[0])
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
     info = struct.pack("QQ8i64s", cpu_ns, 0, 0, 0, state or 0, 0, 0, 0, 0, 0, b"")
     if state is None or size < len(info):

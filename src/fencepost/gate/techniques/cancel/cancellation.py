@@ -7,7 +7,6 @@ import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.final_wait import ends_with_wait
@@ -25,15 +24,13 @@ from fencepost.model.history import INDETERMINATE
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tasks import cancelled
 
-ResultT = TypeVar("ResultT")
-
 CLEANUP_PATIENCE_S = 0.5
 
 CANCELLATIONS = Stat("tasks cancelled", plural="cancellation points", singular="cancellation point")
 SWALLOWED = Stat("swallowed the cancellation", plural="cancellations swallowed")
 
 
-def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:
+def retry_with_patience[ResultT](attempt: Callable[[float], ResultT]) -> ResultT:
     """Call ``attempt(patience_s)``, where the *patience* is how long a cancelled task gets to clean up.
 
     The first attempt has no patience, which is fast. Some libraries finish their cleanup shortly after the

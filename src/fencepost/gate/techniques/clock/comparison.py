@@ -175,7 +175,7 @@ def _matches(actual: object, expected: object) -> bool:
     if isinstance(actual, dict) and isinstance(expected, dict) and actual.keys() == expected.keys():
         return all(_matches(value, expected[key]) for key, value in actual.items())
     if isinstance(actual, list | tuple) and isinstance(expected, list | tuple) and len(actual) == len(expected):
-        return all(map(_matches, actual, expected))
+        return all(map(_matches, actual, expected, strict=True))
     return same_result(actual, expected)
 
 

@@ -77,7 +77,7 @@ def _choose_moments(context: CheckContext, scenario: Scenario) -> list[Moment]:
     return [moment for moment in moments if moment.location is None or moment in chosen]
 
 
-def _is_caused_by_fork(failed: "_Ending", control: "_Ending", moment: Moment) -> bool:
+def _is_caused_by_fork(failed: _Ending, control: _Ending, moment: Moment) -> bool:
     """Repeat a trial without its fork. A race between the calls themselves is for ``interleave`` to report."""
     try:
         control.run(moment, ending=None)

@@ -38,7 +38,7 @@ class Child:
     """
 
     def __init__(
-        self, session: Session, function: Callable[["Child", Connection], object], *, free_waits: int = 0
+        self, session: Session, function: Callable[[Child, Connection], object], *, free_waits: int = 0
     ) -> None:
         self.fork: Fork | None = None
         self.forked_ns = 0

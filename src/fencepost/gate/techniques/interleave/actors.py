@@ -100,7 +100,7 @@ class Actors(Backend):
         self._shared_clock.catch_up()
         return execution
 
-    def _open_in_fork(self, caller: "Caller") -> None:
+    def _open_in_fork(self, caller: Caller) -> None:
         if caller in self._opened_before:
             self._session.clients.open()
 

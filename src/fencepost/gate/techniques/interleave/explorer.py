@@ -110,7 +110,7 @@ class Explorer:
         if has_reused:
             try:
                 self._search(progress, limits)
-            except (ThreadsDiffer, ConfigError):
+            except ThreadsDiffer, ConfigError:
                 raise
             except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
                 progress.trials = replace(progress.trials, hosting=Hosting.THREADS)

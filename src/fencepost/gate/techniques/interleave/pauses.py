@@ -28,7 +28,7 @@ class Pause:
     def seconds(self) -> float:
         return self.end - self.start
 
-    def halves(self) -> tuple["Pause", "Pause"]:
+    def halves(self) -> tuple[Pause, Pause]:
         middle = (self.start + self.end) / 2
         return Pause(self.start, middle), Pause(middle, self.end)
 

@@ -72,7 +72,7 @@ class Race:
             remaining = [iter(calls) for calls in self.actors]
             yield tuple(next(remaining[actor]) for actor in order)
 
-    def with_fewer_calls(self) -> Iterator["Race"]:
+    def with_fewer_calls(self) -> Iterator[Race]:
         """Yield each race that lacks one of the rivals, and still has one."""
         for actor, calls in enumerate(self.rivals):
             for index in range(len(calls)):

@@ -242,7 +242,7 @@ class _DescriptorInfo:
     position: int
 
     @classmethod
-    def read(cls, fdinfo: Path) -> "_DescriptorInfo":
+    def read(cls, fdinfo: Path) -> _DescriptorInfo:
         words = fdinfo.read_text().split()
         flags = words[words.index("flags:") + 1]
         position = words[words.index("pos:") + 1]
@@ -260,7 +260,7 @@ class _MemoryMapping:
     inode: int
 
     @classmethod
-    def parse(cls, line: str) -> "_MemoryMapping":
+    def parse(cls, line: str) -> _MemoryMapping:
         addresses, permissions, offset, _device, inode, *_ = line.split()
         start, end = addresses.split("-")
         return cls(int(start, 16), int(end, 16), permissions.endswith("s"), int(offset, 16), int(inode))

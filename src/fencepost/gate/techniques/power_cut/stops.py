@@ -35,7 +35,7 @@ STOP_OPTIONS = (
 ThreadId = int
 
 
-def stops(lines: Iterable[str]) -> Generator[Mapping[ThreadId, str], None, None]:
+def stops(lines: Iterable[str]) -> Generator[Mapping[ThreadId, str]]:
     """Yield whenever all threads of a process have stopped, and resume that process afterwards.
 
     Each item maps every thread of the process to the text that strace printed for its latest system call. The text is

@@ -103,6 +103,5 @@ def without_adapter(callee: Any) -> Any:
 
 
 def is_async(callee: object) -> bool:
-    """Return whether a call returns a coroutine. Before Python 3.12, asgiref marks such a callable as asyncio does."""
-    is_marked = "_is_coroutine" in getattr(callee, "__dict__", ())
-    return is_marked or any(map(inspect.iscoroutinefunction, [callee, type(callee).__call__]))
+    """Return whether a call returns a coroutine."""
+    return any(map(inspect.iscoroutinefunction, [callee, type(callee).__call__]))

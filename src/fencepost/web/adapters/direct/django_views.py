@@ -94,7 +94,7 @@ class DirectViews:
         has_request = bool(values) and self._is_from_factory(values[0])
         return has_request and all(type(value) in _PATH_PARAMETERS for value in values[1:])
 
-    def unit_of(self, invocation: Invocation) -> "ViewCall | None":
+    def unit_of(self, invocation: Invocation) -> ViewCall | None:
         """Return the unit for a call that ``is_view``, unless its ``dispatch`` is going to be recorded."""
         for function in functions_behind(invocation.callee):
             if view := vars(function).get("view_class") or vars(function).get("cls"):  # a ViewSet has the latter
@@ -220,7 +220,7 @@ class ViewCall(HttpRequest):
         handler = importlib.import_module("django.core.handlers.base").BaseHandler()
         try:
             response = self.invocation.replay(production, handler.make_view_atomic)
-        except (importlib.import_module("django.http").Http404, RowGone):
+        except importlib.import_module("django.http").Http404, RowGone:
             return HttpResponse(HTTPStatus.NOT_FOUND.value)
         except importlib.import_module("django.core.exceptions").PermissionDenied:
             return HttpResponse(HTTPStatus.FORBIDDEN.value)

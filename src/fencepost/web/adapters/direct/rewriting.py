@@ -35,7 +35,7 @@ _HOOK = "@fencepost_before_call"
 Intercept = Callable[[Any, Mapping[FunctionType, Owner], FrameType], Any]
 """Takes a callable that is not of the tests, its functions, and the calling frame. Returns what to call instead."""
 
-_watches: list["CallWatch"] = []
+_watches: list[CallWatch] = []
 
 
 class CallWatch:

@@ -109,7 +109,7 @@ class Copies:
 
     def copy_for(
         self, snapshot: Snapshot, create_tables: CreateTables, constraints: Sequence[UniqueConstraint] = ()
-    ) -> "Copy":
+    ) -> Copy:
         """Return a database with the tables of the snapshot. Its rows are whatever was last loaded."""
         schema = snapshot.schema
         schema_key = _digest(schema)
@@ -147,7 +147,7 @@ class Copies:
         try:
             with self._proxy() as proxy:
                 return create_tables(self._address(proxy, name))
-        except (UnsupportedStack, InternalFailure):
+        except UnsupportedStack, InternalFailure:
             raise
         except NotExamined as obstacle:
             if isinstance(schema, SqliteSchema):  # only the models know that a CHAR(32) is a UUID
@@ -157,7 +157,7 @@ class Copies:
             return OrmSchema([caveat])
 
     @contextlib.contextmanager
-    def _open(self, name: str, schema: Schema, gaps: SchemaGaps) -> Iterator["Copy"]:
+    def _open(self, name: str, schema: Schema, gaps: SchemaGaps) -> Iterator[Copy]:
         connect = functools.partial(self._server.connect, name)
         with self._proxy() as proxy, self._client(name, schema) as client:
             database = PrivateDatabase(proxy, connect)

@@ -26,7 +26,7 @@ class Clause:
         return [self.sql[start:end] for start, end in self._spans()]
 
     @property
-    def items(self) -> list["Clause"]:
+    def items(self) -> list[Clause]:
         """The parts of the first list in parentheses, such as the columns and constraints of a table."""
         inner = Clause(next((word[1:-1] for word in self.words if word.startswith("(")), ""))
         commas = [start for start, end in inner._spans() if inner.sql[start:end] == ","]

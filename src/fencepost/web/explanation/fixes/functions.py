@@ -34,7 +34,7 @@ class Function:
         try:
             source = Path(site.path).read_bytes().decode()
             module = ast.parse(source)
-        except (OSError, SyntaxError, ValueError):
+        except OSError, SyntaxError, ValueError:
             return None
         for node in ast.walk(module):
             if isinstance(node, _Definition) and node.name == site.function.split(".")[-1] and spans(node, site.line):

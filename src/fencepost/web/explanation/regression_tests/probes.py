@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations
-from typing import TypeVar
 
 from fencepost.findings.traces import EffectCall
 from fencepost.races.callbacks import Invariant
@@ -27,8 +26,6 @@ from fencepost.web.triage.harm import Harm
 
 _MASK = re.compile(r"<[^<>]+>")
 _JSON_STEP = re.compile(r"[^.\[\]]+")
-
-ValueT = TypeVar("ValueT")
 
 
 @dataclass(frozen=True)
@@ -75,7 +72,7 @@ def find_probe(copy: Copy, harm: Harm, run: RequestRun, harmful: RunPlan, correc
     return None
 
 
-def _read_after_each(
+def _read_after_each[ValueT](
     copy: Copy, testbed: Testbed, plans: Sequence[RunPlan], read: Callable[[], ValueT]
 ) -> list[ValueT]:
     """Like ``read_after``, but load the rows of a plan that has run before. That is much cheaper than a replay."""
@@ -172,7 +169,7 @@ class _Candidates:
         return str(quoted)
 
 
-def read_after(testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT]) -> ValueT:
+def read_after[ValueT](testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT]) -> ValueT:
     """Like ``Testbed.run``, but return what a function reads before the rows are restored."""
     if not parts:
         return read()

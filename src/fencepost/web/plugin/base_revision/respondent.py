@@ -49,7 +49,7 @@ class Errand:
             return Survey(problem=objection.read_text(encoding="utf-8"))
         try:
             survey: Survey = pickle.loads((self.directory / "survey").read_bytes())  # noqa: S301 - from the child
-        except (OSError, EOFError, pickle.UnpicklingError):
+        except OSError, EOFError, pickle.UnpicklingError:
             return None
         return survey
 

@@ -99,10 +99,7 @@ class Definition:
 def parse(source: bytes) -> ast.Module:
     """Return the syntax tree without docstrings. Raise ``SyntaxError`` if this Python cannot run the source."""
     with warnings.catch_warnings(action="ignore"):  # the import gives the same ones
-        try:
-            module = ast.parse(source)
-        except ValueError as error:  # for a null byte, before Python 3.11.4
-            raise SyntaxError(str(error)) from None
+        module = ast.parse(source)
     for node in ast.walk(module):
         if isinstance(node, ast.Module | ast.ClassDef | Function) and ast.get_docstring(node) is not None:
             del node.body[0]

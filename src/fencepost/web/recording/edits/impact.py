@@ -107,7 +107,7 @@ class _Step:
         used = self.used if self.definition.kind is DefinitionKind.VARIABLE else self.used and self.used.kind
         return self.definition, used, self.is_through_data
 
-    def to(self, definitions: Iterable[Definition]) -> list["_Step"]:
+    def to(self, definitions: Iterable[Definition]) -> list[_Step]:
         is_through_data = self.is_through_data or self.definition.kind in _DATA
         return [_Step(each, self.edit, self.definition, is_through_data) for each in definitions]
 

@@ -84,6 +84,7 @@ class MarkingLoader(SourceFileLoader):
             return
         patch_permanently(module, MARKS, _Reporter(self._observer), create=True)
         patch_permanently(module, "__loader__", self)
+        patch_permanently(module.__spec__, "loader", self)  # a traceback warns if the two differ
         for function in own:
             patch_permanently(function, "__code__", marked[function.__code__])
         self._mark_classes(module)

@@ -295,7 +295,7 @@ class Watch:
 def _identity_of(path: str | Path) -> tuple[int, int] | None:
     try:
         status = stat(path)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return status.st_dev, status.st_ino
 

@@ -136,7 +136,7 @@ class _SmtpServer:
         text = "".join(f"{reply}\r\n" for reply in replies if reply)
         self._replies = io.BytesIO(self._replies.read() + text.encode())
 
-    def makefile(self, *_: object) -> "_SmtpServer":
+    def makefile(self, *_: object) -> _SmtpServer:
         return self
 
     def readline(self, size: int = -1) -> bytes:

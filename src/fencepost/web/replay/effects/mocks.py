@@ -142,7 +142,7 @@ class _Results:
         self._results = results
         self._used: list[object] = []
 
-    def __iter__(self) -> "_Results":
+    def __iter__(self) -> _Results:
         return self
 
     def __next__(self) -> object:

@@ -54,7 +54,7 @@ class EffectReporter:
         token = self._is_within_effect.set(is_effect or self._is_within_effect.get())
         try:
             yield
-        except (AssertionError, pytest.fail.Exception):
+        except AssertionError, pytest.fail.Exception:
             self.give_up("fails an assertion in a mock of its test")
         finally:
             self._is_within_effect.reset(token)

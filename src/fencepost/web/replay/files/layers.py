@@ -96,7 +96,7 @@ class Originals(Layer):
             return []
         try:
             return [name for name in posix.listdir(path) if self._source_of(os.path.join(path, name))]
-        except (FileNotFoundError, NotADirectoryError):  # the test has removed it
+        except FileNotFoundError, NotADirectoryError:  # the test has removed it
             return []
 
     def _source_of(self, path: str) -> str | None:
@@ -156,7 +156,7 @@ def status_of(path: str) -> os.stat_result | None:
     """Return None if there is nothing. A symbolic link is not followed."""
     try:
         return posix.lstat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 
@@ -180,7 +180,7 @@ def _copy_entry(source: str, copy: str) -> bool:
             posix.chmod(copy, stat.S_IMODE(status.st_mode))
         else:
             return False
-    except (FileNotFoundError, NotADirectoryError):  # a test may remove it at any moment
+    except FileNotFoundError, NotADirectoryError:  # a test may remove it at any moment
         return True
     except PermissionError:
         return False

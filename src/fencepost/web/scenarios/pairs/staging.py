@@ -118,7 +118,7 @@ def _works_alone(testbed: Testbed, part: ActorPart, example: ActorPart) -> bool:
         return obstacle_of(testbed.run(part), example) is None
     except InternalFailure:
         raise
-    except (NotExamined, Inconclusive):
+    except NotExamined, Inconclusive:
         testbed.recover([part])
         return False
 

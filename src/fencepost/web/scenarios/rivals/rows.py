@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import cached_property
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
@@ -21,7 +21,6 @@ from fencepost.web.execution.names import is_time_of_last_use
 from fencepost.web.execution.testbed import RequestRun, queried_by
 
 Cells = dict[str, str | None]
-NodeT = TypeVar("NodeT")
 
 _AGGREGATE = re.compile(r"\b(count|sum)\(", re.IGNORECASE)
 
@@ -49,18 +48,18 @@ class RowGraph:
         seed = run.testbed.seed
         return cls(seed.catalog.tables, seed.contents)
 
-    def with_added(self, added: Sequence[TableRow]) -> "RowGraph":
+    def with_added(self, added: Sequence[TableRow]) -> RowGraph:
         contents = {name: list(rows) for name, rows in self._contents.items()}
         for row in added:
             contents[row.table].append(row.values)
         return RowGraph(self.tables, contents)
 
-    def without(self, removed: Collection[TableRow]) -> "RowGraph":
+    def without(self, removed: Collection[TableRow]) -> RowGraph:
         tables = {row.table for row in removed}
         kept = {name: [row.values for row in self.of(name) if row not in removed] for name in tables}
         return RowGraph(self.tables, self._contents | kept)
 
-    def with_replaced(self, old: TableRow, new: TableRow) -> "RowGraph":
+    def with_replaced(self, old: TableRow, new: TableRow) -> RowGraph:
         rows = [new.values if values == old.values else values for values in self._contents[old.table]]
         return RowGraph(self.tables, self._contents | {old.table: rows})
 
@@ -172,7 +171,7 @@ class RowGraph:
         return [] if None in values else self._indexes[table, columns].get(values, [])
 
 
-def reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
+def reachable[NodeT](roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
     """Return the nodes that can be reached from the roots, as an ordered set."""
     pending = list(roots)
     found: dict[NodeT, None] = {}
