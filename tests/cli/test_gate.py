@@ -152,7 +152,8 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
 
 
 @pytest.mark.slow
-def test_issue_is_short_and_names_a_standalone_reproducer_that_leaves_one_directory(tmp_path):
+def test_issue_is_short_and_names_a_standalone_reproducer_that_leaves_one_directory(tmp_path_factory):
+    tmp_path = tmp_path_factory.mktemp("issue")  # short enough for TMPDIR
     output = gate(tmp_path, f"{write_check_file(tmp_path, RACY)}::interleave[short]", "--issue").stdout
     issue = output.partition("verdict: invalid\n")[2]
     assert len(issue.splitlines()) < 130

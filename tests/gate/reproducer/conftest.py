@@ -67,7 +67,7 @@ def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Draf
 @pytest.fixture
 def output_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[Sequence[str]], list[str]]:
     """Return a function that runs the standalone form of a reproducer, and returns the lines that it prints."""
-    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    monkeypatch.setenv("TMPDIR", str(tmp_path.parent))  # a standalone reproducer ignores a long one
 
     def run(lines: Sequence[str]) -> list[str]:
         command = [sys.executable, "-c", "\n".join(standalone(lines))]

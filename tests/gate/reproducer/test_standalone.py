@@ -26,7 +26,7 @@ def run_without_packages(directory, lines):
     """Run the standalone form in a Python that finds no installed package. Its children do not find Fencepost."""
     (directory / "fencepost.py").write_text("raise ImportError('Fencepost is not installed')")
     (directory / "reproducer.py").write_text("\n".join(standalone(lines)))
-    environment = os.environ | {"PYTHONPATH": str(directory), "TMPDIR": str(directory)}
+    environment = os.environ | {"PYTHONPATH": str(directory), "TMPDIR": str(directory.parent)}
     command = [sys.executable, "-S", "reproducer.py"]
     return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - our own program
 

@@ -76,12 +76,12 @@ def assert_technique_passes(check_file: Path, technique: str, effort: float = 1)
 
 
 def run_program(directory: Path, lines: Sequence[str]) -> subprocess.CompletedProcess[str]:
-    """Run these lines in a new Python, whose temporary files go to the directory."""
+    """Run these lines in a new Python, whose temporary files go beside the directory: a long TMPDIR is ignored."""
     command = [sys.executable, "-c", "\n".join(lines)]
     return subprocess.run(  # noqa: S603 - a reproducer for a check file of these tests
         command,
         cwd=directory,
-        env=os.environ | {"TMPDIR": str(directory)},
+        env=os.environ | {"TMPDIR": str(directory.parent)},
         capture_output=True,
         text=True,
         timeout=PROGRAM_TIMEOUT_S,

@@ -174,11 +174,11 @@ def test_the_reproducer_of_a_stale_write_fails_if_the_job_runs_again(tmp_path):
     source = replace_once(CORRECT, '"{retry} WHERE {FENCE}"', '"{retry} WHERE name = :job"')
     program = "\n".join(result_of(tmp_path, source, PAUSE).reproducer)
     (tmp_path / "reproduce.py").write_text(program)
-    shown = run(tmp_path, sys.executable, "reproduce.py", TMPDIR=str(tmp_path))
+    shown = run(tmp_path, sys.executable, "reproduce.py", TMPDIR=str(tmp_path.parent))
     assert (shown.returncode, shown.stdout.splitlines()[-1]) == (1, "This run showed the bug.")
 
     (tmp_path / "reproduce.py").write_text(replace_once(program, "{retry} WHERE name = :job", "{retry} WHERE {FENCE}"))
-    fixed = run(tmp_path, sys.executable, "reproduce.py", TMPDIR=str(tmp_path))
+    fixed = run(tmp_path, sys.executable, "reproduce.py", TMPDIR=str(tmp_path.parent))
     assert fixed.returncode == 2
     assert "completions: {'a': 1, 'b': 1}" in fixed.stdout
 

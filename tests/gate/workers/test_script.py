@@ -1,6 +1,8 @@
 """The reproducer of a worker's finding shows the bug without Fencepost, and leaves real data alone."""
 
 import os
+import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -40,7 +42,7 @@ def run_script(directory, finding, *arguments, **variables):
     directory.mkdir(exist_ok=True)
     (directory / "script.py").write_text("\n".join(finding.script))
     (directory / "fencepost.py").write_text("raise ImportError")
-    environment = os.environ | {"PYTHONPATH": ".", "TMPDIR": str(directory)} | variables
+    environment = os.environ | {"PYTHONPATH": ".", "TMPDIR": str(directory.parents[1])} | variables
     command = [sys.executable, "script.py", *arguments]
     return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
 
@@ -56,6 +58,15 @@ def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environ
     assert process.stdout.splitlines()[1:3] == ["completions: {'a': 2, 'b': 1}", "expected: at most 1 for each job"]
     assert (process.returncode, process.stdout.splitlines()[-1]) == (1, "This run showed the bug.")
     assert not (tmp_path / "real.db").exists()
+
+
+@pytest.mark.slow
+def test_a_reproducer_runs_with_a_temporary_directory_that_is_too_long_for_a_socket(tmp_path):
+    finding = finding_of(tmp_path, SQLITE_QUEUE + PEEKING_WORKER, KILL_AFTER_JOB)
+    (tmp_path / ("x" * 100)).mkdir()
+    first, *_, last = run_script(tmp_path, finding, TMPDIR=str(tmp_path / ("x" * 100))).stdout.splitlines()
+    assert last == "This run showed the bug."
+    shutil.rmtree(re.search(r"/tmp/reproducer-\w+", first)[0])  # noqa: S108 - it has just been created
 
 
 @pytest.mark.slow

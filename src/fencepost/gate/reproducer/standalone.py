@@ -40,7 +40,9 @@ def unpack_{package}(sources):
 
     if importlib.util.find_spec("{package}"):  # the parent process has unpacked the modules
         return
-    directory = tempfile.tempdir = tempfile.mkdtemp(prefix="reproducer-")  # the program's files stay here, too
+    # The program's files stay here, too. That includes sockets, whose paths are limited to about 100 bytes.
+    parent = "/tmp" if len(os.fsencode(tempfile.gettempdir())) > 60 else None
+    directory = tempfile.tempdir = tempfile.mkdtemp(prefix="reproducer-", dir=parent)
     for name, source in sources.items():
         path = pathlib.Path(directory, "{package}", name)
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -64,7 +66,7 @@ def standalone(lines: Sequence[str]) -> list[str]:
     """
     try:
         module = parse(lines)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return list(lines)
     imports = [each for each in module.body if isinstance(each, ast.ImportFrom) and _tools_in(each)]
     if not imports:

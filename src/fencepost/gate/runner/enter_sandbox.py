@@ -4,8 +4,10 @@ import atexit
 import os
 import sys
 import tempfile
+from pathlib import Path
 
 from fencepost.base import notices
+from fencepost.base.call_sites import EMBEDDED_PACKAGE
 from fencepost.base.errors import ConfigError
 from fencepost.program.refusals import EXIT_UNKNOWN, exit_if_refused
 from fencepost.sandbox import entry
@@ -37,8 +39,13 @@ def enter_sandbox(*urls: str, allow_hosts: Names = (), allow_paths: Names = (), 
 
 def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
     """The directory stays, for the user to inspect."""
+    if __name__.startswith(EMBEDDED_PACKAGE):
+        # Share the one with the unpacked modules. Each further level takes from the 104 bytes of a socket's path.
+        directory = str(Path(__file__).parents[__name__.count(".")])
+    else:
+        directory = tempfile.mkdtemp(prefix="reproducer-")
     permit = Permit(
-        directory=os.path.realpath(tempfile.mkdtemp(prefix="reproducer-")),
+        directory=os.path.realpath(directory),
         servers=tuple(endpoint for url in urls for endpoint in url.possible_endpoints()),
         database=next((url.database for url in urls if url.kind is ServerKind.POSTGRES), ""),
         policy=policy,
