@@ -1,11 +1,13 @@
 """A moment has the same number in each run of a call."""
 
 import gc
+import threading
 import weakref
 
 import pytest
 
 from fencepost.program.moments import at_moment, nth_return
+from fencepost.program.signals import interrupted
 
 pytestmark = pytest.mark.unit
 
@@ -27,3 +29,15 @@ def test_what_the_garbage_collector_calls_is_no_moment():
 
     at_moment(call, nth_return(1, "pop"), lambda: seen.extend(items))
     assert seen == [1, 2]
+
+
+def test_no_signal_arrives_between_a_with_statement_and_its_block():
+    lock = threading.Lock()
+
+    def by_statement():
+        with lock:
+            pass
+
+    assert not interrupted(by_statement, 1, "__enter__")
+    assert interrupted(lambda: lock.__enter__(), 1, "__enter__")  # noqa: PLW0108 - only Python's own calls are profiled
+    assert lock.locked()

@@ -11,6 +11,7 @@ import sys
 import threading
 import types
 from collections.abc import Awaitable, Callable
+from opcode import opmap
 from types import FrameType
 from typing import Any
 
@@ -65,7 +66,7 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
 
     def profiler(frame: FrameType, event: str, argument: object) -> None:
         nonlocal reached
-        if event == "c_return":
+        if event == "c_return" and not is_entering_block(frame, argument):
             function = argument
         elif uses_python_driver and event == "return" and is_driver_result(frame, argument):
             function = PYTHON_DRIVER_WAITS[frame.f_code.co_qualname]
@@ -85,6 +86,14 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
         sys.setprofile(None)
         gc.callbacks.remove(note_collection)
     return reached
+
+
+def is_entering_block(frame: FrameType, function: Any) -> bool:
+    """Whether a ``with`` statement has called this function. Python runs no signal handler until the block has begun.
+
+    So ``with lock:`` cannot leak the lock, whereas ``lock.__enter__()`` can.
+    """
+    return function.__name__ == "__enter__" and frame.f_code.co_code[frame.f_lasti - 2] == opmap["LOAD_SPECIAL"]
 
 
 def is_driver_result(frame: FrameType, value: object) -> bool:
