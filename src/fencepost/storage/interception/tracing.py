@@ -112,9 +112,9 @@ class Recording:
 def _context_of_worker(innermost: FrameType) -> Context | None:
     """Return the context in which a thread runs a function for AnyIO, given its innermost frame."""
     for frame in frames_from(innermost):
-        if frame.f_code.co_qualname == "WorkerThread.run":
-            context = frame.f_locals.get("context")
-            return context if isinstance(context, Context) else None
+        is_of_worker = frame.f_code.co_qualname.startswith("WorkerThread.")  # the method depends on the release
+        if is_of_worker and isinstance(context := frame.f_locals.get("context"), Context):
+            return context
     return None
 
 
