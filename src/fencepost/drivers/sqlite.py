@@ -8,9 +8,6 @@ from typing import Any
 
 from fencepost.base.patching.attributes import patched
 
-# The index of `factory` among the positional parameters of `sqlite3.connect`.
-FACTORY_POSITION = 5
-
 
 @contextlib.contextmanager
 def patch_sqlite(
@@ -41,6 +38,5 @@ def connect_with_factory(
     connect: Callable[..., sqlite3.Connection], default_factory: type[sqlite3.Connection], /, *args: Any, **kwargs: Any
 ) -> sqlite3.Connection:
     """Call ``connect(*args, **kwargs)``, with this ``factory`` unless the arguments already name one."""
-    if len(args) <= FACTORY_POSITION:
-        kwargs.setdefault("factory", default_factory)
+    kwargs.setdefault("factory", default_factory)
     return connect(*args, **kwargs)

@@ -33,7 +33,6 @@ OPENS_FILE = re.compile(
 )
 
 _DIVERTED = "#diverted"  # SQLite ignores the fragment of a URI
-_URI_POSITION = 7  # among the parameters of `sqlite3.connect`
 _SCHEMA_TABLE = "sqlite_master"
 _READING_ACTIONS = (
     *(sqlite3.SQLITE_SELECT, sqlite3.SQLITE_READ, sqlite3.SQLITE_FUNCTION, sqlite3.SQLITE_RECURSIVE),
@@ -122,7 +121,7 @@ def _connect_to_read(sandbox: Sandbox, path: str, connect: Function, *arguments:
     uri = f"file:{quote(os.fsencode(path))}?mode=ro&immutable={int(not is_in_use)}{_DIVERTED}"
     existing = {name for (name,) in _query(uri, f"SELECT name FROM {_SCHEMA_TABLE}")}  # noqa: S608 - a constant
     options.pop("database", None)
-    connection = connect(uri, *arguments[1:_URI_POSITION], **options | {"uri": True})
+    connection = connect(uri, *arguments[1:], **options | {"uri": True})
     connection.set_authorizer(_kept_by(connection, Authorizer(sandbox, {"main": path}, existing)))
     return connection
 

@@ -52,7 +52,7 @@ async def _write(q, v): await _do(q, f"UPDATE a SET v = {v}")
 DRIVERS = {
     "sqlite": SQL.replace("await q.close", "q.close")
     + """import sqlite3
-async def _connect(path): return sqlite3.connect(path, 0.1, isolation_level=None, check_same_thread=False)
+async def _connect(path): return sqlite3.connect(path, timeout=0.1, isolation_level=None, check_same_thread=False)
 async def _do(q, text): return await asyncio.to_thread(lambda: q.execute(text).fetchall())
 """,
     "psycopg": f"""import psycopg{SQL}

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from fencepost.base.patching.attributes import patched
-from fencepost.drivers.sqlite import FACTORY_POSITION, patch_sqlite
+from fencepost.drivers.sqlite import patch_sqlite
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Statement
 from fencepost.sandbox.databases import OPENS_FILE, STATEMENT_EVENT
@@ -27,7 +27,7 @@ from fencepost.storage.time.clock import VirtualClock
 connect_unwatched = _sqlite3.connect
 """Opens a connection for Fencepost's own use. No patch reaches the extension module."""
 
-_THREAD_CHECK_POSITION = 4  # of `check_same_thread` among the parameters of `sqlite3.connect`
+
 _SETS_TIMEOUT = re.compile(r"\bPRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(]\s*['\"]?(?P<positive>\+?0*[1-9])?", re.IGNORECASE)
 
 
@@ -61,16 +61,14 @@ class SqliteInterceptor(Interceptor):
         class _Connection(extended(sqlite3.Connection, RoutedConnection)):  # type: ignore[misc]  # a computed base
             def __init__(self, *args: Any, **kwargs: Any) -> None:
                 if allows_any_thread:
-                    args = _replace(args, kwargs, "check_same_thread", _THREAD_CHECK_POSITION, value=False)
+                    kwargs["check_same_thread"] = False
                 super().__init__(*args, **kwargs)
                 configure(self, is_shared=not kwargs.get("check_same_thread", True))
 
-        def connect(*args: Any, **kwargs: Any) -> sqlite3.Connection:
+        def connect(*args: Any, factory: Any = None, **kwargs: Any) -> sqlite3.Connection:
             # The caller's factory may have been defined before this patch.
-            factory = args[FACTORY_POSITION] if len(args) > FACTORY_POSITION else kwargs.get("factory")
             factory = self.default_factory if factory is None else extended(factory, _Connection)
-            args = _replace(args, kwargs, "factory", FACTORY_POSITION, value=factory)
-            return real_connect(*args, **kwargs)
+            return real_connect(*args, factory=factory, **kwargs)
 
         with patched(self, "default_factory", _Connection), patch_sqlite(_Connection, connect=connect):
             yield
@@ -137,14 +135,6 @@ class SqliteInterceptor(Interceptor):
             warn_of_untrusted_schema(statement)
         announce(Failpoint(FailpointKind.STATEMENT, statement))
         record(Statement(statement, DataLayer.SQLITE))
-
-
-def _replace(args: tuple[Any, ...], kwargs: dict[str, Any], name: str, position: int, value: object) -> tuple[Any, ...]:
-    """Set an argument, however it was passed. Change ``kwargs`` in place, and return the new ``args``."""
-    if len(args) > position:
-        return (*args[:position], value, *args[position + 1 :])
-    kwargs[name] = value
-    return args
 
 
 def _has_timeout(connection: sqlite3.Connection) -> bool:
