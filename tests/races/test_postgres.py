@@ -2,7 +2,6 @@
 
 import importlib.util
 import os
-import select
 import signal
 import subprocess
 import sys
@@ -15,9 +14,11 @@ import pytest
 
 import fencepost
 from fencepost.base.errors import ConfigError
+from fencepost.base.host.process_trees import is_alive
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
 from fencepost.storage.postgres.server import SERVER_VARIABLE, _shared_cluster
+from tests.waiting import eventually
 
 INVALID_URL = "postgresql://ann:hunter2@localhost:port"
 # The server is started by a thread that ends before the database is used.
@@ -168,11 +169,9 @@ def test_the_server_ends_with_the_process(is_killed):
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:  # noqa: S603
         pid, directory = process.stdout.readline().split()
         server = psutil.Process(int(pid)).parent()
-        has_exited = os.pidfd_open(server.pid)
         if is_killed:
             process.kill()
-    assert select.select([has_exited], [], [], 60)[0]
-    os.close(has_exited)
+    eventually(lambda: not is_alive(server))
     assert process.returncode == (-signal.SIGKILL if is_killed else 0)
     assert is_killed or not Path(directory).exists()  # otherwise the next start deletes it
 

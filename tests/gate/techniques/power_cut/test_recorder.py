@@ -1,5 +1,6 @@
 """Random programs run on real files. Replaying their recording must give what the kernel has made of them."""
 
+import ctypes
 import os
 import shutil
 import stat
@@ -128,13 +129,21 @@ def copy(path, other, _size):
     shutil.copy2(path, other)
 
 
+def copy_file_range(source, destination, size, *offsets):
+    """A Python that was built for an old C library lacks this function in ``os``."""
+    source_at, destination_at = [ctypes.byref(ctypes.c_int64(each)) for each in offsets] or [None, None]
+    library = ctypes.CDLL(None, use_errno=True)
+    if library.copy_file_range(source, source_at, destination, destination_at, ctypes.c_size_t(size), 0) < 0:
+        raise OSError(ctypes.get_errno(), "copy_file_range")
+
+
 @operation
 def copy_ranges(path, other, size):
     source = os.open(path, os.O_RDONLY)
     destination = open_for_writing(other)
-    os.copy_file_range(source, destination, 5)
-    os.copy_file_range(source, destination, size, 3, size)
-    os.copy_file_range(source, destination, 5)
+    copy_file_range(source, destination, 5)
+    copy_file_range(source, destination, size, 3, size)
+    copy_file_range(source, destination, 5)
 
 
 @operation
