@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from concurrent import interpreters
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from sqlite3 import connect
@@ -308,6 +309,11 @@ def test_a_program_is_refused_unless_it_is_named(race):
 def test_a_child_process_is_refused(race, method):
     with refused("starts the program"):
         race(lambda: multiprocessing.get_context(method).Process(target=int).start())
+
+
+def test_a_subinterpreter_is_refused(race):
+    with refused("starts the program"):
+        race(interpreters.create)
 
 
 def test_a_path_can_be_named(race, real, monkeypatch):

@@ -6,6 +6,7 @@ import ipaddress
 import os
 import posix
 import socket
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
@@ -67,6 +68,7 @@ class RunSandbox(Sandbox):
             reading_other_databases(self),
             super().watching(),
             intercept_connects(self.check_postgres, patched_on_import),  # libpq opens its sockets in C
+            patched_on_import("_interpreters", self._watching_interpreters),
             # No audit event has the result of a lookup, or the port that a server gets.
             patched(socket, "getaddrinfo", self._remembering_names(socket.getaddrinfo)),
             patched(socket.socket, "bind", self._recording_ports(socket.socket.bind)),
@@ -182,6 +184,18 @@ class RunSandbox(Sandbox):
             f" and connections without Fencepost noticing; if it needs any, pass {Resource.PATH.option} or"
             f" {Resource.HOST.option}, and {Resource.PROGRAM.option} {os.path.basename(program)} hides this warning",
         )
+
+    def _watching_interpreters(self, module: Any) -> patched:
+        """A subinterpreter inherits no audit hook, so it is like another program. Its start has no audit event."""
+        create = module.create
+
+        @functools.wraps(create)
+        def check_and_create(*arguments: Any, **options: Any) -> Any:
+            if self.applies():
+                self.check_program(sys.executable)
+            return create(*arguments, **options)
+
+        return patched(module, "create", check_and_create)
 
     def check_signal(self, pid: int) -> None:
         if pid == posix.getpid() or _acting_package() in _OWN_PACKAGES:
