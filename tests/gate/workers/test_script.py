@@ -216,7 +216,7 @@ if __name__ == "__main__":
 
 
 @pytest.mark.slow
-def test_a_connection_that_only_the_reproducer_opens_is_reported(tmp_path):
+def test_a_connection_that_only_the_reproducer_opens_is_refused(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
         only_in_reproducer = (
@@ -224,4 +224,4 @@ def test_a_connection_that_only_the_reproducer_opens_is_reported(tmp_path):
         )
         source = SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer
         outcome = run_fencepost(tmp_path, source, "gate", f"mine.py::{KILL_AFTER_JOB.name}", "-n", "1")
-    assert f"the code under test connects to 127.0.0.1:{address[1]}" in " ".join(outcome.output.split())
+    assert f"the sandbox stops code that connects to 127.0.0.1:{address[1]}" in " ".join(outcome.output.split())
