@@ -1,5 +1,6 @@
 """The sandbox of the commands and of their reproducers, from end to end, with the kernel's layer."""
 
+import shutil
 import socket
 import sys
 import textwrap
@@ -226,3 +227,10 @@ def test_a_reproducer_is_refused_in_a_shell_with_real_settings(project, real, pl
         assert done.returncode == 2
         assert f"writes the file {real}/notes; to allow that, set FENCEPOST_ALLOW_PATHS={real}/notes" in done.stderr
         assert "showed the bug" not in done.stdout
+
+
+def test_a_contract_may_start_python(project):
+    shutil.copy(ROOT / "worker.py", project)
+    process = gate(project, "worker.py", "-k", "clauses")
+    assert process.returncode == 0
+    assert "sandbox" not in process.stdout + process.stderr
