@@ -18,10 +18,10 @@ toc_object_entries_show_parents = "hide"
 
 # The site builds without a network, so it has no links into the documentation of Python.
 nitpick_ignore_regex = [
-    ("py:class", r"(asyncio|collections\.abc|contextlib|os)\.\w[\w.]*"),
+    ("py:class", r"(asyncio|collections\.abc|contextlib|os|pathlib)\.\w[\w.]*"),
     # These pages are not a part of the site, so a link to one shows only its path.
     ("myst", r".*(benchmarks/README|CONTRIBUTING)"),
     # These internal types occur in public signatures.
-    ("py:class", r"fencepost\.base\.declarations\.(DeclaredEffect|FunctionT)"),
+    ("py:class", r"fencepost\.base\.declarations\.DeclaredEffect|FunctionT"),
     ("py:class", r"fencepost\.findings\.diagnostics\.Diagnostic"),
 ]
