@@ -248,8 +248,11 @@ def test_the_check_is_skipped_without_strace(tmp_path, monkeypatch):
 
 
 TWO_PAGES = """
-import builtins, mmap, os
+import builtins, ctypes, mmap, os
 POWER_CUT = "durable"
+def _pwrite_with_dsync(file, data, offset):  # not every build of Python has os.RWF_DSYNC, which is 2
+    vector = (ctypes.c_char_p * 2)(data, len(data))
+    assert ctypes.CDLL(None).pwritev2(file, vector, 1, ctypes.c_long(offset), 2) == len(data)
 def open(path):
     if not os.path.exists(path):
         with builtins.open(path + ".new", "wb") as new:
@@ -279,10 +282,10 @@ def put(path, value=(1, 2)):
         ("memory[4096] = value; mmap.mmap(plain, 4096).flush()", Status.FAILED),
         ("os.pwrite(plain, data, 4096); os.pwrite(synced, b'x', 0)", Status.FAILED),
         ("os.pwrite(plain, data, 4096); os.write(synced, b'x')", Status.FAILED),
-        ("os.pwrite(plain, data, 4096); os.pwritev(plain, [b'x'], 0, os.RWF_DSYNC)", Status.FAILED),
+        ("os.pwrite(plain, data, 4096); _pwrite_with_dsync(plain, b'x', 0)", Status.FAILED),
         ("os.pwrite(synced, data, 4096)", Status.PASSED),
         ("os.lseek(synced, 4096, 0); os.writev(synced, [data])", Status.PASSED),
-        ("os.pwritev(plain, [data], 4096, os.RWF_DSYNC)", Status.PASSED),
+        ("_pwrite_with_dsync(plain, data, 4096)", Status.PASSED),
     ],
 )
 def test_a_ranged_sync_covers_only_its_pages(write, status, tmp_path):
