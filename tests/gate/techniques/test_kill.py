@@ -167,12 +167,14 @@ def test_the_temporary_file_of_a_killed_process_is_gone_in_the_next_trial(tmp_pa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
-def test_the_reproducer_leaves_half_of_the_change(form, tmp_path):
+def test_the_reproducer_leaves_half_of_the_change(form, tmp_path, tmp_path_factory):
     result = first_result(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS), "kill")
     assert len(result.reproducer) < len(standalone(result.reproducer)) - 10
 
-    run_program(tmp_path, form(result.reproducer))
-    (database,) = tmp_path.glob("tmp*/mine.db")
+    directory = tmp_path_factory.mktemp("kill") / "run"
+    directory.mkdir()
+    run_program(directory, form(result.reproducer))
+    (database,) = directory.parent.rglob("mine.db")
     with contextlib.closing(sqlite3.connect(database)) as connection:
         assert ("a", 0) in connection.execute("SELECT * FROM inbox").fetchall()
 

@@ -265,7 +265,7 @@ class QueueFile:
             raise ValueError(f"{path!r} names no file")
 
     def open(self) -> sqlite3.Connection:
-        con = sqlite3.connect(os.path.abspath(self.name), 1.0, isolation_level=None)
+        con = sqlite3.connect(os.path.abspath(self.name), timeout=1.0, isolation_level=None)
         try:
             self.set_up(con)
         except BaseException:
