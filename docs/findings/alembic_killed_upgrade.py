@@ -1,4 +1,4 @@
-"""alembic 1.20.1: on SQLite, killing the process during an upgrade makes all later upgrades fail.
+"""alembic 1.21.0: on SQLite, killing the process during an upgrade makes all later upgrades fail.
 
 What happens:
     If the process is killed during a migration (for example, in a container that starts too slowly), every later

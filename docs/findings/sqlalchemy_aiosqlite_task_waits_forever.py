@@ -1,4 +1,4 @@
-"""SQLAlchemy 2.1.10 with aiosqlite 0.22.1: cancelling a request twice leaks a task that never finishes.
+"""SQLAlchemy 2.1.11 with aiosqlite 0.22.1: cancelling a request twice leaks a task that never finishes.
 
 What happens:
     Each request that is cancelled during a statement, and again while `terminate` is waiting, leaves one of the pool's

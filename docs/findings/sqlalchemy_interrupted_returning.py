@@ -1,4 +1,4 @@
-"""SQLAlchemy 2.1.10: on SQLite, Ctrl-C during INSERT ... RETURNING leaves the database locked until gc.collect().
+"""SQLAlchemy 2.1.11: on SQLite, Ctrl-C during INSERT ... RETURNING leaves the database locked until gc.collect().
 
 What happens:
     No other connection can write until Python's garbage collector runs.

@@ -1,4 +1,4 @@
-"""alembic 1.20: a migration that creates two tables in SQLite."""
+"""alembic 1.21: a migration that creates two tables in SQLite."""
 
 import tempfile
 from pathlib import Path
