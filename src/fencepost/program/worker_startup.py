@@ -18,12 +18,27 @@ from types import ModuleType
 from typing import Any, NoReturn
 
 from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.deployment.failpoints import abort_worker, report_jobs
 from fencepost.deployment.protocol import DEPLOYMENT_VARIABLE, Board
 from fencepost.program.effects import stub_effects
 
 DriverFailpoints = Callable[[Board], AbstractContextManager[object]]
 """Patches a driver so that a failpoint follows each of its statements."""
+
+
+def before_main(function: Callable[..., object], *arguments: Any, **options: Any) -> None:
+    """Call a function once Python has started, just before it runs the main program.
+
+    While ``sitecustomize`` is imported, ``Py_IsInitialized`` is false, so an extension in Rust, as in pydantic, panics.
+    """
+    pending = [functools.partial(function, *arguments, **options)]
+
+    def call_once(*_: object) -> None:
+        if pending:
+            pending.pop()()
+
+    hold_until_exit(audit_hook(call_once, [f"cpython.run_{kind}" for kind in ("command", "file", "module", "stdin")]))
 
 
 def join_deployment(

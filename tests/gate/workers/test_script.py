@@ -225,3 +225,9 @@ def test_a_connection_that_only_the_reproducer_opens_is_refused(tmp_path):
         source = SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer
         outcome = run_fencepost(tmp_path, source, "gate", f"mine.py::{KILL_AFTER_JOB.name}", "-n", "1")
     assert f"the sandbox stops code that connects to 127.0.0.1:{address[1]}" in " ".join(outcome.output.split())
+
+
+@pytest.mark.slow
+def test_a_worker_may_import_an_extension_in_rust(tmp_path):
+    finding = finding_of(tmp_path, "import pydantic_core\n" + SQLITE_QUEUE + PEEKING_WORKER, KILL_AFTER_JOB)
+    assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")

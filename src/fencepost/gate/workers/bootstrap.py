@@ -24,7 +24,7 @@ from fencepost.gate.workers.warped_waits import follow_time_warp
 from fencepost.postgres_proxy.routing import ProcessProxies
 from fencepost.program.worker_drivers import failpoints_in_files, failpoints_in_redis, failpoints_in_sqlite
 from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
-from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, join_deployment
+from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, before_main, join_deployment
 from fencepost.storage import guard
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.postgres.interceptor import guard_routes_through
@@ -80,6 +80,11 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
     """
     with abort_worker_on_error():
         guard.install_permanently(settings.servers)
+    before_main(_join, settings, directory, standby=standby)
+
+
+def _join(settings: BootstrapSettings, directory: str, *, standby: bool) -> None:
+    with abort_worker_on_error():
         import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
         instruments = Instruments()
         hold_until_exit(_sqlite_follows_clock(instruments))

@@ -52,7 +52,7 @@ TEMPLATE = """\
 
 from fencepost.program.inside import did
 {imports}
-from fencepost.program.worker_startup import join_deployment, put_jobs, run_worker
+from fencepost.program.worker_startup import before_main, join_deployment, put_jobs, run_worker
 
 JOBS = {jobs}
 CHECK_FILE = {file_name!r}
@@ -69,7 +69,7 @@ if __name__ == "__main__":
     main()
 elif __name__ == "sitecustomize":
     # A worker process is starting. It imports did, put_jobs and run_worker from here.
-    join_deployment(str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
+    before_main(join_deployment, str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
 STEP_INDENT = " " * 8
 
 MAX_CONFIRMED_WAIT_S = 20  # a reproducer skips no time, so one that waits for longer is not run
