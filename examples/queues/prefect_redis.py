@@ -1,11 +1,16 @@
 """prefect-redis 0.3.2: the worker cleanup queue on Redis, async. Its claim also sweeps."""
 
+import os
+import tempfile
 from uuid import UUID, uuid4
 
 import redis.asyncio
-from prefect_redis.cleanup_queue import WorkerCleanupQueue
 
 from fencepost import QueueGuarantees
+
+os.environ["PREFECT_HOME"] = tempfile.mkdtemp()  # or the import would create ~/.prefect
+
+from prefect_redis.cleanup_queue import WorkerCleanupQueue
 
 MODEL = QueueGuarantees()
 POOL = UUID(int=1)
