@@ -93,7 +93,11 @@ def is_entering_block(frame: FrameType, function: Any) -> bool:
 
     So ``with lock:`` cannot leak the lock, whereas ``lock.__enter__()`` can.
     """
-    return function.__name__ == "__enter__" and frame.f_code.co_code[frame.f_lasti - 2] == opmap["LOAD_SPECIAL"]
+    if function.__name__ != "__enter__":
+        return False
+    # A ``with`` statement compiles to LOAD_SPECIAL and then CALL. An instruction has two bytes.
+    previous_opcode = frame.f_code.co_code[frame.f_lasti - 2]
+    return previous_opcode == opmap["LOAD_SPECIAL"]
 
 
 def is_driver_result(frame: FrameType, value: object) -> bool:

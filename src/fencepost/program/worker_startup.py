@@ -1,7 +1,8 @@
 """Prepares a Python process of a worker before any of the worker's own code runs.
 
-Python imports the module ``sitecustomize`` at startup, and a deployment provides one that calls ``join_deployment``. So
-every process of a worker has failpoints, whether it is started by a console script or spawned by the worker itself.
+Python imports the module ``sitecustomize`` at startup, and a deployment provides one that has ``join_deployment``
+called just before the main program. So every process of a worker has failpoints, whether it is started by a console
+script or spawned by the worker itself. The exception is a Python that another program embeds: it has no main program.
 """
 
 import contextlib

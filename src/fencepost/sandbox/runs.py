@@ -68,7 +68,7 @@ class RunSandbox(Sandbox):
             reading_other_databases(self),
             super().watching(),
             intercept_connects(self.check_postgres, patched_on_import),  # libpq opens its sockets in C
-            patched_on_import("_interpreters", self._watching_interpreters),
+            patched_on_import("_interpreters", self._watching_interpreters),  # all public ways to create one use it
             # No audit event has the result of a lookup, or the port that a server gets.
             patched(socket, "getaddrinfo", self._remembering_names(socket.getaddrinfo)),
             patched(socket.socket, "bind", self._recording_ports(socket.socket.bind)),

@@ -34,7 +34,7 @@ class ContractProgram:
         self._statements = ast.parse(text).body
         self._expectations = _trailing_comments(text)
         self._imports = [f"import {name}" for name in modules]
-        # By this name, the sandbox knows that a process which a program starts is Fencepost's own choice.
+        # Some programs start a Python process. The sandbox allows that if the caller's ``__name__`` is in Fencepost.
         self._namespace = {"__name__": __name__, **modules}
         self._executed: list[ast.stmt] = []
 

@@ -40,7 +40,8 @@ def unpack_{package}(sources):
 
     if importlib.util.find_spec("{package}"):  # the parent process has unpacked the modules
         return
-    # The program's files stay here, too. That includes sockets, whose paths are limited to about 100 bytes.
+    # The program's files stay here, too. The path of a socket is limited to 107 bytes, of which its name and the
+    # directories below the parent take about 45. So a long TMPDIR cannot be used.
     parent = "/tmp" if len(os.fsencode(tempfile.gettempdir())) > 60 else None
     directory = tempfile.tempdir = tempfile.mkdtemp(prefix="reproducer-", dir=parent)
     for name, source in sources.items():

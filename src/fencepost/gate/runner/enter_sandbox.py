@@ -40,8 +40,10 @@ def enter_sandbox(*urls: str, allow_hosts: Names = (), allow_paths: Names = (), 
 def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
     """The directory stays, for the user to inspect."""
     if __name__.startswith(EMBEDDED_PACKAGE):
-        # Share the one with the unpacked modules. Each further level takes from the 104 bytes of a socket's path.
-        directory = str(Path(__file__).parents[__name__.count(".")])
+        # A standalone reproducer has unpacked this package into a new directory, so use that. A directory within it
+        # would leave less room for the path of a socket, which is limited to about 100 bytes.
+        package_depth = __name__.count(".")
+        directory = str(Path(__file__).parents[package_depth])
     else:
         directory = tempfile.mkdtemp(prefix="reproducer-")
     permit = Permit(

@@ -200,6 +200,7 @@ def _generate_examples(annotation: typing.Any) -> list[object]:
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
         while len(found) < GENERATED_EXAMPLES:
             values = strategies.from_type(annotation)
+            # A fixed seed gives the same examples in each run. ``derandomize`` would warn under --hypothesis-seed.
             example = find(values, lambda value: value not in found, settings=search, random=Random(0))
             pickle.dumps(example)  # examples are sent to other processes, so stop at one that cannot be pickled
             found.append(example)
