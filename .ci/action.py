@@ -31,10 +31,15 @@ def words_of(name: str) -> list[str]:
 
 
 def install(environment: Path, requirements: list[str]) -> None:
+    """Use two commands: if one requirement has a hash, pip wants one for all, and a directory cannot have any."""
     venv.create(environment, symlinks=True, with_pip=True)
-    command = [environment / "bin" / "python", "-m", "pip", "install", "--quiet", PROJECT, *requirements]
-    if subprocess.call(command) != 0:  # noqa: S603 - the author of the workflow chooses the requirements
-        fail("cannot install Fencepost and the input `requirements`; see the output of pip in the log")
+    pip = [environment / "bin" / "python", "-m", "pip", "install", "--quiet"]
+    extras = [word for word in requirements if word.startswith("fencepost[")]
+    others = [word for word in requirements if word not in extras]
+    if subprocess.call([*pip, PROJECT, *extras]) != 0:  # noqa: S603 - our own project
+        fail("cannot install Fencepost; see the output of pip in the log")
+    if others and subprocess.call([*pip, *others]) != 0:  # noqa: S603 - the author of the workflow chooses them
+        fail("cannot install the input `requirements`; see the output of pip in the log")
 
 
 def main() -> None:

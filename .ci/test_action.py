@@ -1,10 +1,12 @@
 """Runs the scripts of ``action.yml`` as a GitHub runner would. ``tox run -e install`` provides what they install."""
 
+import hashlib
 import os
 import re
 import subprocess
 import sys
 import sysconfig
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -86,6 +88,20 @@ def test_quoted_inputs_reach_the_gate_and_its_findings_reach_the_job(tmp_path):
     upload = ACTION["runs"]["steps"][-1]
     assert Path(job.evaluate(upload["with"]["path"]), "report.html").is_file()
     assert upload["with"]["include-hidden-files"]  # such as a temporary file after a power loss
+
+
+def test_requirements_may_have_hashes(tmp_path):
+    job = Job(tmp_path, files="", requirements="-r requirements.txt fencepost[redis]", arguments="--help")
+    wheel = tmp_path / "tiny-1-py3-none-any.whl"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        archive.writestr("tiny-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: tiny\nVersion: 1\n")
+        archive.writestr("tiny-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+        archive.writestr("tiny-1.dist-info/RECORD", "")
+    digest = hashlib.sha256(wheel.read_bytes()).hexdigest()
+    (job.workspace / "requirements.txt").write_text(f"{wheel} --hash=sha256:{digest}\n")
+    gate = job.run("gate")
+    assert gate.returncode == 0, gate.stdout + gate.stderr
+    assert list(tmp_path.glob("fencepost-*/venv/lib/*/site-packages/tiny-1.dist-info"))
 
 
 @pytest.mark.parametrize("name", ["files", "requirements", "arguments"])
