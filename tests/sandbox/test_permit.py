@@ -18,7 +18,9 @@ pytestmark = pytest.mark.unit
 
 def test_a_permit_reaches_another_process_unchanged():
     policy = Policy.of("[::1]:80, example.invalid", "/a,b c", ["git"])
-    permit = Permit(directory="/run", paths=("/é",), servers=(Endpoint("/run/s"),), database="d", policy=policy)
+    permit = Permit(
+        directory="/run", paths=("/é",), servers=(Endpoint("/run/s"),), postgres_databases=("d",), policy=policy
+    )
     assert Permit.decode(permit.encode()) == permit
 
 

@@ -17,6 +17,7 @@ from pathlib import Path
 
 import psycopg2
 import pytest
+import redis
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import changed_environment
@@ -269,10 +270,24 @@ def test_a_server_that_python_has_not_seen_belongs_to_the_run_if_its_process_doe
 
 def test_another_database_on_a_server_of_the_run_is_refused(sandboxed, server):
     with (
-        sandboxed(servers=(Endpoint(*server),), database="fencepost_reproducer"),
+        sandboxed(servers=(Endpoint(*server),), postgres_databases=("fencepost_reproducer",)),
         pytest.raises(ConfigError, match="connects to the database shop"),
     ):
         psycopg2.connect(host=server[0], port=server[1], dbname="shop", connect_timeout=2)
+
+
+def test_another_database_of_redis_is_refused(sandboxed, server):
+    with (
+        sandboxed(servers=(Endpoint(*server),), redis_databases=(15,)),
+        pytest.raises(ConfigError, match=r"connects to database 0 of a Redis server$"),
+    ):
+        redis.Redis(*server).flushdb()
+
+
+def test_a_link_that_was_there_from_the_start_is_followed(sandboxed, own, real):
+    (own / "link").symlink_to(real / "data")
+    with sandboxed(has_links=True), pytest.raises(ConfigError, match="writes the file"):
+        (own / "link").write_text("")
 
 
 @pytest.mark.parametrize(

@@ -40,6 +40,14 @@ def move_temporary_directories(config: pytest.Config, directory: Path) -> None:
         patch_permanently(PYTEST.get(config, "_tmp_path_factory"), "_basetemp", directory.resolve())
 
 
+def temporary_directory_of_tests(config: pytest.Config) -> Path | None:
+    """Return the parent of each ``tmp_path``, if a test has used one. ``getbasetemp`` would create it."""
+    if not config.pluginmanager.has_plugin("tmpdir"):
+        return None
+    directory: Path | None = PYTEST.get(PYTEST.get(config, "_tmp_path_factory"), "_basetemp")
+    return directory
+
+
 def running_item() -> pytest.Item | None:
     """Return the test that runs in any thread. This works even if Fencepost's plugin is turned off."""
     for innermost in current_frames().values():

@@ -15,9 +15,10 @@ from fencepost.base.host.orphans import end_with_parent
 from fencepost.gate.engine.fork import Fork
 from fencepost.gate.report.messages import print_notice
 from fencepost.gate.runner.client import CLEANUP_TIMEOUT_S, POLL_INTERVAL_S
-from fencepost.gate.runner.sandbox_host import SandboxHost, hints_at_sandbox
+from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
 from fencepost.storage import guard
+from fencepost.storage.sandbox_host import SandboxHost, hints_at_sandbox
 
 
 def call_in_sandbox[ResultT](function: Callable[[], ResultT], policy: Policy, locations: Iterable[str] = ()) -> ResultT:
@@ -26,7 +27,7 @@ def call_in_sandbox[ResultT](function: Callable[[], ResultT], policy: Policy, lo
     Print the warnings of the run, and raise ``ConfigError`` if anything is refused. See ``SandboxHost`` for the rest.
     """
     sys.stdout.flush()
-    with contextlib.closing(SandboxHost(policy, locations)) as host:
+    with contextlib.closing(SandboxHost(Permit(policy=policy), locations)) as host:
         try:
             with Fork(partial(_call, function, host.environment)) as fork:
                 result: ResultT | None = _wait_for_result(fork, host)

@@ -34,6 +34,11 @@ class Destination(NamedTuple):
     service: str = ""
     socket_path: str = ""
     """The Unix socket, if the driver has its full path. Then no other address applies."""
+    password: str = ""
+    """The one that the driver was given. libpq may find another in the environment or in a file."""
+
+    def __repr__(self) -> str:
+        return f"<database {self.database}>"  # a traceback with its variables must not show the password
 
     @property
     def database(self) -> str:
@@ -69,9 +74,8 @@ def intercept_connects(
 
 def libpq_destination(given: Mapping[str, Any]) -> Destination:
     """Return where libpq connects with these parameters."""
-    return Destination(
-        **{name: str(given.get(name) or os.environ.get(variable, "")) for name, variable in LIBPQ_VARIABLES.items()}
-    )
+    parts = {name: str(given.get(name) or os.environ.get(variable, "")) for name, variable in LIBPQ_VARIABLES.items()}
+    return Destination(**parts, password=str(given.get("password") or ""))
 
 
 def libpq_overrides(hook: ConnectHook, given: Mapping[str, Any]) -> dict[str, Any]:
@@ -135,10 +139,12 @@ def patch_asyncpg(hook: ConnectHook, connect_utils: Any) -> AbstractContextManag
     original = connect_utils._connect_addr  # noqa: SLF001 - it receives the final address of each attempt
 
     async def connect(*, addr: str | tuple[str, int], params: Any, **options: Any) -> Any:
+        password = params.password if isinstance(params.password, str) else ""  # it may be a function
+        destination = Destination(params.database, params.user, password=password)
         if isinstance(addr, str):
-            detour = hook(Destination(params.database, params.user, socket_path=addr))
+            detour = hook(destination._replace(socket_path=addr))
         else:
-            detour = hook(Destination(params.database, params.user, addr[0], str(addr[1])))
+            detour = hook(destination._replace(host=addr[0], port=str(addr[1])))
         if detour is not None:
             addr = (detour.host, detour.port)
             params = params._replace(database=detour.database, sslmode=connect_utils.SSLMode.prefer)
@@ -175,4 +181,5 @@ def pg8000_destination(given: Mapping[str, Any]) -> Destination:
         value = given[name] or ""
         return os.fsdecode(value) if isinstance(value, bytes) else str(value)
 
-    return Destination(text("database"), text("user"), text("host"), text("port"), socket_path=text("unix_sock"))
+    address = (text("database"), text("user"), text("host"), text("port"))
+    return Destination(*address, socket_path=text("unix_sock"), password=text("password"))

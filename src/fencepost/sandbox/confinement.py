@@ -63,7 +63,8 @@ class Confinement:
         )
         # For a named host, the kernel allows its port on all hosts. For a named file, it allows the whole directory.
         is_exact = all(host.is_unix for host in permit.policy.hosts) and all(map(os.path.isdir, permit.real_paths))
-        return cls(free_ports, covers_programs=knows_ports and is_exact and version >= kernel.COMPLETE_SINCE)
+        is_complete = knows_ports and is_exact and version >= kernel.COMPLETE_SINCE
+        return cls(free_ports, covers_programs=is_complete and permit.trusts_kernel)
 
     def reaches(self, port: int) -> bool:
         """Return whether the kernel lets the run connect to a server of its own at this port."""

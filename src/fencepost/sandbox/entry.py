@@ -109,4 +109,4 @@ def refuse_breach(permit: Permit, breach: Breach) -> NoReturn:
         else:
             remedies.append(f"to allow that, set {resource.variable}={name}")
     remedy = ", or ".join(filter(None, remedies))
-    refuse(f"{calling_line()}: the sandbox stops code that {breach.action}; {remedy}")
+    refuse(f"{calling_line()}: the sandbox stops code that {breach.action}{remedy and f'; {remedy}'}")

@@ -31,7 +31,7 @@ def discarding_logs(sandbox: Sandbox) -> Iterator[None]:
     discarded: set[str] = set()
 
     def on_event(event: str, arguments: tuple[Any, ...]) -> None:
-        if isinstance(arguments[0], int) or not is_log(name := os.fsdecode(arguments[0])):
+        if not sandbox.applies() or isinstance(arguments[0], int) or not is_log(name := os.fsdecode(arguments[0])):
             return
         path = real_path(name)
         if sandbox.may_change(path):

@@ -17,17 +17,22 @@ VARIABLE = "FENCEPOST_SANDBOX"
 class Permit:
     """What a process may reach, besides reading files."""
 
-    directory: str
-    """The real path of its directory for temporary files."""
+    directory: str = ""
+    """The real path of its directory for temporary files. ``SandboxHost`` fills it in."""
     paths: tuple[str, ...] = ()
     """The other files and directories of the run, such as those for Hypothesis's examples."""
     servers: tuple[Endpoint, ...] = ()
     """The servers of the run that it does not start itself."""
-    database: str = ""
-    """If it is set: the only database of PostgreSQL on those servers that belongs to the run."""
+    postgres_databases: tuple[str, ...] | None = None
+    """The databases on those servers that belong to the run, or None for all."""
+    redis_databases: tuple[int, ...] | None = None
     policy: Policy = field(default_factory=Policy)
     has_options: bool = True
     """Whether the user can extend the policy on a command line. A reproducer has only the environment variables."""
+    has_links: bool = False
+    """Whether its directories may have symbolic links from the start, so that a path in them may lead elsewhere."""
+    trusts_kernel: bool = True
+    """Whether a program may start unnamed if the kernel confines it. The kernel cannot tell databases apart."""
 
     @cached_property
     def real_paths(self) -> list[str]:
@@ -51,7 +56,7 @@ class Permit:
     @classmethod
     def decode(cls, text: str) -> Self:
         fields = json.loads(text)
-        fields["paths"] = tuple(fields["paths"])
+        fields |= {name: tuple(value) for name, value in fields.items() if isinstance(value, list)}
         fields["servers"] = tuple(map(Endpoint.parse, fields["servers"]))
         fields["policy"] = Policy.of(*fields["policy"])
         return cls(**fields)

@@ -20,6 +20,7 @@ from fencepost.base.patching.builtins import audited_frame
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.files.data_files import SCRATCH_PREFIX, UNLOCKED_PREFIX
 from fencepost.drivers.postgres import Destination, intercept_connects
+from fencepost.drivers.redis_databases import intercept_selects
 from fencepost.sandbox import kernel
 from fencepost.sandbox.audit import Handlers, Sandbox, real_path
 from fencepost.sandbox.confinement import DEVICES, STANDARD_STREAMS, Confinement
@@ -57,9 +58,12 @@ class RunSandbox(Sandbox):
         self.listeners = listeners
         self.vouches_for: Callable[[Endpoint], bool] = lambda _: False
         """Is asked first about each connection, and may raise. The guard of databases replaces it."""
+        self.is_superseded = False
+        """Whether this process has a stricter sandbox of its own, which is to report what it stops."""
         self._root_pid = root_pid
         self._confinement = confinement
-        self._own_prefixes: tuple[str, ...] = (*(f"{path}/" for path in (permit.directory, *permit.paths)), *_SCRATCH)
+        own_prefixes = (*(f"{path}/" for path in (permit.directory, *permit.paths)), *_SCRATCH)
+        self._own_prefixes = () if permit.has_links else own_prefixes
         self._names_by_address: dict[str, str] = {}
 
     @contextlib.contextmanager
@@ -68,12 +72,16 @@ class RunSandbox(Sandbox):
             reading_other_databases(self),
             super().watching(),
             intercept_connects(self.check_postgres, patched_on_import),  # libpq opens its sockets in C
+            contextlib.nullcontext() if self.permit.redis_databases is None else intercept_selects(self._check_redis),
             patched_on_import("_interpreters", self._watching_interpreters),  # all public ways to create one use it
             # No audit event has the result of a lookup, or the port that a server gets.
             patched(socket, "getaddrinfo", self._remembering_names(socket.getaddrinfo)),
             patched(socket.socket, "bind", self._recording_ports(socket.socket.bind)),
         ):
             yield
+
+    def applies(self) -> bool:
+        return not self.is_superseded
 
     def handlers(self) -> Handlers:
         return {**super().handlers(), "socket.getaddrinfo": self._on_lookup}
@@ -128,11 +136,16 @@ class RunSandbox(Sandbox):
     def check_postgres(self, destination: Destination) -> None:
         if not self.applies():
             return
+        allowed = self.permit.postgres_databases
         for endpoint in postgres_endpoints(destination):
             self.check_endpoint(endpoint)
-            if self.permit.database not in ("", destination.database) and not self.permit.policy.allows(endpoint):
+            if allowed is not None and destination.database not in allowed and not self.permit.policy.allows(endpoint):
                 action = f"connects to the database {destination.database} at {endpoint}"
                 self.refuse(Breach(action, Resource.HOST, str(endpoint)))
+
+    def _check_redis(self, database: int) -> None:
+        if self.applies() and database not in (self.permit.redis_databases or ()):
+            self.refuse(Breach(f"connects to database {database} of a Redis server"))
 
     def on_send(self, sender: Any, address: object) -> None:
         if endpoint := self.endpoint_of(address):

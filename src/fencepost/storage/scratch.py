@@ -43,9 +43,9 @@ def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
 
 
 def sweep(parent: Path | None = None) -> None:
-    """Delete the scratch directories that killed processes left in ``parent``, or in the default location."""
-    parent = parent or _choose_parent(executable=False)
-    for directory in parent.glob(f"{SCRATCH_PREFIX}*"):
+    """Delete the scratch directories that killed processes left in ``parent``, or in the default locations."""
+    parents = {parent} if parent else {_choose_parent(executable=False), _choose_parent(executable=True)}
+    for directory in [each for parent in parents for each in parent.glob(f"{SCRATCH_PREFIX}*")]:
         with contextlib.suppress(OSError), _locked(directory):  # the directory is in use, or already gone
             remove_tree(directory)
 

@@ -22,11 +22,12 @@ from fencepost.base import text
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.imports import when_imported
-from fencepost.gate.runner.sandbox_host import SandboxHost
+from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
+from fencepost.storage.sandbox_host import SandboxHost
 from tests.storage.guard.support import REDIS_DELETE, guarded, listener
 
 pytestmark = [pytest.mark.unit, pytest.mark.essential]
@@ -52,7 +53,7 @@ def process_state():
 
 @pytest.fixture
 def run_environment():
-    with contextlib.closing(SandboxHost(Policy(), [])) as host:
+    with contextlib.closing(SandboxHost(Permit(), [])) as host:
         yield os.environ | host.environment
 
 

@@ -1,12 +1,19 @@
 """A pull request is red only for what its base lacks. ``reporting/test_base_revision`` has the rules."""
 
+import contextlib
 import re
 import signal
+import sqlite3
+import uuid
 import xml.etree.ElementTree as ET
+from dataclasses import replace
+from pathlib import Path
 
 import psutil
+import psycopg
 import pytest
 
+from fencepost.storage.postgres.server import choose_server
 from tests.web.plugin.django_runner import RUNNER, manage
 from tests.web.repositories import commit_all
 
@@ -114,21 +121,124 @@ def test_the_runner_of_django_asks_the_base_with_its_own_options(project):
     assert (outcome.exit_status, ages(outcome)) == (0, {("visit", True)})
 
 
-def test_ctrl_c_stops_the_base_and_leaves_the_error_standing(kitchen, listener):
+@pytest.mark.essential
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_stops_the_base_and_removes_its_copy(kitchen, listener, number):
     waits = f"""def test_serve(client):
+    connection = __import__("socket").create_connection({listener.getsockname()!r})
     if "pot.portions -= 1" in open("kitchen.py").read():
-        __import__("socket").create_connection({listener.getsockname()!r}).recv(1)
+        connection.sendall(__file__.encode() + b"\\n")
+        connection.recv(1)
+    connection.close()
 """
     kitchen.edit([("test_kitchen.py", "def test_serve(client):\n", waits)])
     commit_all(kitchen.directory)
     kitchen.edit([HARMLESS_EDIT])
     with kitchen.start("--fencepost", CHANGED, ALONE) as process:
         listener.settimeout(120)
-        connection, _ = listener.accept()
-        descendants = psutil.Process(process.pid).children(recursive=True)
-        process.send_signal(signal.SIGINT)
-        output, _ = process.communicate()
-    connection.close()
-    assert (process.returncode, "Traceback" in output) == (1, False)
-    assert "that run was interrupted" in " ".join(output.split())
+        with first_line_to(listener) as line:
+            copy = Path(line).parents[2]
+            assert copy.exists()
+            descendants = psutil.Process(process.pid).children(recursive=True)
+            process.send_signal(number)
+            output, _ = process.communicate()
+    assert "Traceback" not in output
+    if number == signal.SIGINT:
+        assert process.returncode == 1
+        assert "that run was interrupted" in " ".join(output.split())
+    else:
+        assert process.returncode == -number
+    assert not copy.exists()
     assert psutil.wait_procs(descendants, timeout=30)[1] == []
+
+
+@contextlib.contextmanager
+def first_line_to(listener):
+    """Yield the first line that any client sends, and keep its connection open."""
+    while True:
+        connection, _ = listener.accept()
+        with connection, connection.makefile() as lines:
+            if line := lines.readline():
+                yield line.strip()
+                return
+
+
+# What the base may reach, and what it inherits
+
+
+def with_local_settings(kitchen, committed, local):
+    """Commit one URL for the database, and let a file that is neither tracked nor ignored choose another."""
+    settings = f"""URL = {committed!r}
+with __import__("contextlib").suppress(ImportError):
+    from local_settings import URL
+app.config["SQLALCHEMY_DATABASE_URI"] = URL"""
+    kitchen.edit([("kitchen.py", 'app.config["SQLALCHEMY_DATABASE_URI"] = "sqlite://"', settings)])
+    commit_all(kitchen.directory)
+    (kitchen.directory / "local_settings.py").write_text(f"URL = {local!r}")
+
+
+@pytest.mark.essential
+@pytest.mark.usefixtures("default_sandbox")
+def test_the_base_does_not_reach_a_file_that_local_settings_keep_the_tests_from(kitchen, tmp_path):
+    with contextlib.closing(sqlite3.connect(tmp_path / "real.db")) as real:
+        real.executescript("CREATE TABLE pot (id); INSERT INTO pot VALUES (7)")
+        with_local_settings(kitchen, f"sqlite:///{tmp_path}/real.db", "sqlite://")
+        outcome = kitchen.run(CHANGED, ALONE, "-k", "serve")
+        assert real.execute("SELECT * FROM pot").fetchall() == [(7,)]
+    assert (outcome.exit_status, ages(outcome)) == (1, {("serve", False)})
+    assert "its tests go beyond what this run has reached" in " ".join(outcome.output.split())
+
+
+@pytest.fixture
+def databases():
+    """A function that creates a database on the server of the tests, and returns its URL for SQLAlchemy."""
+    server = choose_server(None)
+    names = []
+
+    def create():
+        names.append(f"{server.run_name}_base_{uuid.uuid4().hex}")
+        admin.execute(f"CREATE DATABASE {names[-1]}")
+        return replace(server.url, database=names[-1]).text
+
+    with psycopg.connect(server.url.text, autocommit=True) as admin:
+        yield create
+        for name in names:
+            admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+
+
+@pytest.mark.essential
+@pytest.mark.usefixtures("default_sandbox")
+def test_the_base_does_not_reach_another_database_on_the_server_of_the_tests(kitchen, databases):
+    url = databases()
+    with psycopg.connect(url, autocommit=True) as real:
+        real.execute("CREATE TABLE pot AS SELECT 7")
+        with_local_settings(kitchen, url, databases())
+        outcome = kitchen.run(CHANGED, ALONE, "-k", "serve")
+        assert real.execute("SELECT * FROM pot").fetchall() == [(7,)]
+    assert (outcome.exit_status, ages(outcome)) == (1, {("serve", False)})
+    assert "connects to the database" in " ".join(outcome.output.split())
+
+
+@pytest.mark.usefixtures("default_sandbox")
+def test_the_base_shares_a_kept_database_only_if_the_schema_is_the_same(kitchen, databases):
+    kitchen.edit([("kitchen.py", '"sqlite://"', repr(databases()))])
+    commit_all(kitchen.directory)
+    kitchen.edit([HARMLESS_EDIT])
+    same = kitchen.run(CHANGED, ALONE, "-k", "serve", "-n2")
+    assert (same.exit_status, ages(same)) == (0, {("serve", True)})
+
+    kitchen.edit([("kitchen.py", "    is_ordered =", "    is_hot = db.Column(db.Boolean)\n    is_ordered =")])
+    other = kitchen.run(CHANGED, ALONE, "-k", "serve")
+    assert (other.exit_status, ages(other)) == (1, {("serve", False)})
+    assert "the edit to kitchen.py::Pot.is_hot may change the schema" in " ".join(other.output.split())
+    assert "to see which errors are old" not in other.output
+
+
+def test_the_base_does_not_inherit_a_variable_that_the_new_code_has_set(kitchen):
+    lock = "key, with_for_update=__import__('os').environ.get('KITCHEN_LOCKS') != 'off'"
+    kitchen.edit([("kitchen.py", "key, with_for_update=True", lock)])
+    commit_all(kitchen.directory)
+    kitchen.edit([("kitchen.py", "db = ", "__import__('os').environ['KITCHEN_LOCKS'] = 'off'\ndb = ")])
+    outcome = kitchen.run(CHANGED, ALONE, "-k", "order")
+    assert (outcome.exit_status, ages(outcome)) == (1, {("order", False)})
+    assert "this error is new" in outcome.output

@@ -3,6 +3,7 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +12,7 @@ from fencepost.findings.kinds import Symptom
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.findings import Consequence, Scenario
 from fencepost.web.data.obstacles import Blocked
+from fencepost.web.data.options import Options
 from fencepost.web.data.results import Edits, Pairs
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.writes import DirectCall, ExaminedRun, ExaminedWrite, Protection, Use
@@ -24,6 +26,7 @@ BOTH_COLUMNS = frozenset({"product.stock", "product.price"})
 
 
 def answer(error, *on_base, beside=(), outcomes=None, **changes):
+    changes.setdefault("pairs", Pairs(raced={("POST /buy", "POST /sell"): [{TEST}]}))
     survey = Survey.of(results_of(*on_base, **changes), {TEST: True} if outcomes is None else outcomes, Path.cwd())
     return Question.about(error, results_of(error, *beside), Path.cwd()).answer(survey)
 
@@ -127,8 +130,58 @@ def test_the_base_also_runs_the_callers_that_may_protect_a_function():
         for name, use in [("POST /buy", write), ("POST /rate", write._replace(table="review"))]
     ]
     endpoints = {run.endpoint: replace(examined(), writing_tests={f"test of {run.endpoint}"}) for run in runs}
-    results = results_of(error, examined_runs=runs, endpoints=endpoints)
-    assert Question.about(error, results, Path.cwd()).tests == {TEST, "test of POST /buy"}
+    results = results_of(error, race("buy"), race("rate"), examined_runs=runs, endpoints=endpoints)
+    question = Question.about(error, results, Path.cwd())
+    assert question.tests == {TEST, "test of POST /buy"}
+    assert {topic.endpoints for topic in question.topics} == {("function buy",), ("POST /buy",)}
+
+
+@pytest.mark.parametrize(
+    ("changes", "edits", "is_old"),
+    [
+        ({"is_write_back": True}, Edits(changed_endpoints={"POST /sell"}), True),
+        ({"is_write_back": True}, Edits(changed_endpoints={"POST /buy"}), False),
+        ({"is_write_back": True}, Edits(reasons_for_all={"a setting has changed"}), False),
+        ({}, Edits(changed_endpoints={"POST /sell"}), False),
+    ],
+    ids=["unchanged", "changed", "may have changed", "another race"],
+)
+def test_a_write_back_of_unchanged_code_is_old_without_a_run(changes, edits, is_old):
+    error = race(**PAIR, **changes)
+    found = Question.about(error, results_of(error, edits=edits), Path.cwd()).answer_without_run()
+    assert (found and found.age) == (Age.OLD if is_old else None)
+
+
+@pytest.mark.parametrize(
+    ("error", "explored"),
+    [
+        (race(), {Scenario.DOUBLE_SUBMIT}),
+        (race(contention="with product.stock set to 1"), {Scenario.RIVAL}),
+        (crash("buy", Symptom.BROKEN), {Scenario.CRASH}),
+        (race(**PAIR), set()),
+    ],
+)
+def test_the_base_explores_only_the_scenario_of_an_error(error, explored):
+    options = Options(focus=Question.about(error, results_of(error), Path.cwd()).topics)
+    assert {scenario for scenario in Scenario if options.explores("POST /buy", scenario)} == explored
+    assert not options.explores("POST /sell")
+
+
+def test_the_base_races_the_requests_of_the_same_tests():
+    error = race(**PAIR, other_test=OTHER_TEST)
+    options = Options(focus=Question.about(error, results_of(error), Path.cwd()).topics)
+    buy = SimpleNamespace(endpoint="POST /buy", test=TEST)
+    sell = SimpleNamespace(endpoint="POST /sell", test=OTHER_TEST)
+    stranger = SimpleNamespace(endpoint="POST /sell", test="test_shop.py::test_third")
+    assert [options.is_in_focus(each) for each in ([buy], [sell, buy])] == [True, True]
+    assert [options.is_in_focus(each) for each in ([stranger], [buy, stranger])] == [False, False]
+
+
+@pytest.mark.parametrize(("tests", "age"), [({TEST}, Age.NEW), ({TEST, OTHER_TEST}, Age.UNKNOWN)])
+def test_a_pair_is_called_new_only_if_the_requests_of_its_own_tests_were_raced(tests, age):
+    pairs = Pairs(raced={("POST /buy", "POST /sell"): [tests]})
+    endpoints = {"POST /buy": examined(), "POST /sell": examined()}
+    assert answer(race(**PAIR), endpoints=endpoints, pairs=pairs).age is age
 
 
 def answered(answers, edits=None, **options):

@@ -64,7 +64,7 @@ def test_a_partner_stands_in_for_a_later_request_as_it_does_in_a_full_run():
 @pytest.mark.parametrize("lags_behind", [False, True])
 def test_the_pool_learns_of_requests_and_pairs_in_the_order_of_the_tests(monkeypatch, lags_behind):
     pool = mock.MagicMock(wanted_forks=0)
-    monkeypatch.setattr(pairing, "Pool", lambda _limit: pool)
+    monkeypatch.setattr(pairing, "Pool", lambda *_: pool)
     coordinator = Coordinator(Options())
 
     def survey():

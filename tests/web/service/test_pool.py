@@ -53,3 +53,12 @@ def test_a_partner_that_only_shares_tables_adds_nothing_to_the_budget_unless_it_
 def test_a_full_pool_keeps_the_affected_request_and_the_partner_with_an_amount(step):
     partners = [partner("worth", "90"), *texts(2 * MAX_MEMBERS)]
     assert ("edited", "worth") in chosen_by(Pool(None), [*partners, saver(partners)][::step])
+
+
+def test_a_pair_that_is_ruled_out_does_not_take_the_place_of_another_with_its_endpoints():
+    partners = [partner("worth", "90")]
+    first, second = saver(partners), saver(partners)
+    pool = Pool(None, lambda recordings: any(each is second.recording for each in recordings))
+    for member in (*partners, first, second):
+        assert not list(pool.add(member))
+    assert list(pool.drain()) == [(second, partners[0])]

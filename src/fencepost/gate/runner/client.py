@@ -23,9 +23,10 @@ from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
 from fencepost.gate.runner.import_path import python_path
 from fencepost.gate.runner.protocol import LoadFailure, Message, Ready
-from fencepost.gate.runner.sandbox_host import SandboxHost, hints_at_sandbox
 from fencepost.gate.settings import RunSettings
+from fencepost.sandbox.permit import Permit
 from fencepost.sandbox.policy import Policy
+from fencepost.storage.sandbox_host import SandboxHost, hints_at_sandbox
 
 POLL_INTERVAL_S = 0.1  # how soon a notice, or a request to stop, is acted on while a check runs
 CLEANUP_TIMEOUT_S = 30  # enough to stop database servers and remove their files on a busy machine
@@ -62,7 +63,7 @@ class Runner:
         self._context = context or RunnerContext()
         settings = settings or RunSettings()
         locations = (settings.database, settings.examples, settings.hypothesis_directory or "")
-        self._host = SandboxHost(self._context.policy, locations)
+        self._host = SandboxHost(Permit(policy=self._context.policy), locations)
         self._inbox = self._host.inbox
         self._captured_output = tempfile.TemporaryFile()  # noqa: SIM115 - closed by ``close``
         self.process = self._start_process(path)

@@ -46,10 +46,11 @@ def _begin_run(urls: list[ServerURL], policy: Policy) -> None:
         directory = str(Path(__file__).parents[package_depth])
     else:
         directory = tempfile.mkdtemp(prefix="reproducer-")
+    postgres_urls = [url for url in urls if url.kind is ServerKind.POSTGRES]
     permit = Permit(
         directory=os.path.realpath(directory),
         servers=tuple(endpoint for url in urls for endpoint in url.possible_endpoints()),
-        database=next((url.database for url in urls if url.kind is ServerKind.POSTGRES), ""),
+        postgres_databases=tuple(url.database for url in postgres_urls if url.database) or None,
         policy=policy,
         has_options=False,
     )

@@ -26,9 +26,12 @@ COMPANION = re.compile(r"-(journal|wal|shm)$")
 """The end of the name of a file that belongs to a database."""
 
 
-def is_database(path: str) -> bool:
+def is_database(path: str | Path) -> bool:
     """Return whether ``path`` is an SQLite database file."""
-    return os.path.isfile(path) and Path(path).read_bytes().startswith(MAGIC)
+    if not os.path.isfile(path):
+        return False
+    with Path(path).open("rb") as file:
+        return file.read(len(MAGIC)) == MAGIC
 
 
 def open_exclusively(path: str) -> FileIO:

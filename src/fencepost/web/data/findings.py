@@ -98,6 +98,8 @@ class Finding:
     """The explanation. Its location is in the function to fix, and does not depend on the schedule."""
     stale_read: Location | None = None
     """The innermost line of the application in the read on which a race rests, if that is known."""
+    is_write_back: bool = False
+    """Whether the only harm is that the guilty request, without any lock, saves columns that it does not change."""
     trail: Trail = Trail()
     short_timeline: Sequence[Entry] = ()
     """The steps that make up the race or the crash, each in one entry."""

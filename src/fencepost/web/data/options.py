@@ -5,11 +5,14 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
-from typing import Self
+from typing import NamedTuple, Self
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.text import one_line
 from fencepost.findings.kinds import Symptom
+from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import RecordedUnit, without_operation
+from fencepost.web.data.results import Pair, pair_of
 from fencepost.web.data.shards import Shard
 from fencepost.web.data.units import Delivery
 
@@ -116,6 +119,15 @@ def _matches(endpoint: str, pattern: str) -> bool:
     return any(name == pattern or fnmatchcase(name, pattern) for name in names)
 
 
+class Topic(NamedTuple):
+    """A scenario of an endpoint, or of a pair. ``Scenario.RIVAL`` stands for all races on rows that were changed."""
+
+    endpoints: Pair
+    scenario: Scenario
+    tests: frozenset[str] = frozenset()
+    """For ``Scenario.PAIR``, the tests of the two requests. Those of other tests may have other rows and payloads."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Options:
     """The options that the recorder, the service and the examiners need."""
@@ -140,6 +152,23 @@ class Options:
     declarations: Declarations = field(default_factory=Declarations)
     tries_fixes: bool = False
     has_one_pass: bool = False
+    focus: Collection[Topic] | None = None
+    """The only topics to explore, if the run is that of the base revision. It then needs no advice, either."""
+
+    def explores(self, endpoint: str, *scenarios: Scenario) -> bool:
+        """Return whether this run is to explore any of these scenarios of one request, or by default any at all."""
+        topics = (Topic((endpoint,), each) for each in scenarios or Scenario)
+        return self.shard.owns(endpoint) and (self.focus is None or any(each in self.focus for each in topics))
+
+    def is_in_focus(self, requests: Sequence[RecordedUnit]) -> bool:
+        """Return whether this is a pair of the focus, or a request of such a pair. Without a focus, all are."""
+        if self.focus is None:
+            return True
+        endpoints = {each.endpoint for each in requests}
+        tests = {one_line(each.test) for each in requests}
+        if len(requests) == 1:
+            return any(endpoints.issubset(topic.endpoints) and tests <= topic.tests for topic in self.focus)
+        return Topic(pair_of(*endpoints), Scenario.PAIR, frozenset(tests)) in self.focus
 
 
 def parse_effects(lines: Iterable[str]) -> dict[str, object]:

@@ -151,6 +151,10 @@ class Edits:
     """An edit that affects a request, by its test and its endpoint."""
     reasons_for_all: set[str] = field(default_factory=set)
     """Why requests were examined whatever code they ran, if they were."""
+    changed_endpoints: set[str] = field(default_factory=set)
+    """The endpoints with a request that may run changed code. A new field of one of its models does not count."""
+    new_endpoints: set[str] = field(default_factory=set)
+    """The endpoints whose handler the revision does not have."""
 
     @property
     def is_narrowed(self) -> bool:
@@ -175,6 +179,8 @@ class Edits:
         self.unaffected |= other.unaffected
         self.links |= other.links
         self.reasons_for_all |= other.reasons_for_all
+        self.changed_endpoints |= other.changed_endpoints
+        self.new_endpoints |= other.new_endpoints
 
 
 Pair = tuple[str, ...]

@@ -7,6 +7,7 @@ never ends within the context of a testbed.
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from fencepost.base.text import one_line
@@ -76,28 +77,32 @@ class Examination:
         self._options = options
         self._results = results
         self._followers = followers
-        self._tests = None if is_retest else RegressionTestWriter(copy, options, results)
-        self._trials = None if is_retest or options.tries_fixes else LockTrials(followers)
+        is_reported = not is_retest and options.focus is None
+        self._tests = RegressionTestWriter(copy, options, results) if is_reported else None
+        self._trials = LockTrials(followers) if is_reported and not options.tries_fixes else None
 
     def examine(self, replayer: Replayer) -> Iterator[None]:
         """Take a request through all scenarios, and yield between the stages.
 
-        The request of another shard gets only the first stage, without any schedule.
+        A request that this run does not explore, such as one of another shard, gets the first stage without schedules.
         """
         part = ActorPart(replayer)
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
         recording = replayer.recording
         delivery = self._options.declarations.delivery_of(recording)
-        is_rehearsal = not self._options.shard.owns(recording.endpoint)
+        explores = partial(self._options.explores, recording.endpoint)
+        has_races = explores(Scenario.DOUBLE_SUBMIT, Scenario.RIVAL)  # the rivals depend on what a double submit shows
         race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
             self._note_shortcomings(part, once)
             self.footprint = footprint_of(once)
             self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
-            if delivery.may_overlap:
+            if self._options.focus is not None and not explores():
+                pass  # the base revision needs only its footprint, and its writes
+            elif delivery.may_overlap:
                 race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-                if not is_rehearsal:
+                if has_races:
                     self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
             else:
                 result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
@@ -107,31 +112,20 @@ class Examination:
         result.examined_writes |= recording.writes
         self._results.examined_runs.append(examined_run(once, recording))  # only now, since it vouches for its writes
         yield
-        if is_rehearsal:
+        if not explores():
             return
 
         with resuming(self._copy, testbed):
-            if race and not race.is_finished:
+            if race and has_races and not race.is_finished:
                 result.explorations.pop()  # that of the first stage, which the next one includes
                 self._report(self._explore(race, part), race.scenario, participants)
-            self._crash(testbed, part, once, race.baseline.serial[0] if race else testbed.run(part, part))
-            for task in early_tasks(once):
+            if explores(Scenario.CRASH):
+                self._crash(testbed, part, once, race.baseline.serial[0] if race else testbed.run(part, part))
+            for task in early_tasks(once) if explores(Scenario.EARLY_START) else ():
                 self._start_early(part, once, task)
 
-        if race is not None and testbed.rows is not recording.snapshot.tables:
-            yield
-            with self._noting_obstacle(part):
-                self._race_for_first_use(part, race)
-
-        if race is None or not recording.kind.has_caller:  # nobody competes with a task for the last item
-            return
-        worklist = Worklist(race.baseline, race.found)
-        for contention in worklist.contentions(self._copy):
-            yield
-            with self._noting_obstacle(part):
-                self._compete(part, contention, worklist)
-        result.skips |= worklist.skips
-        result.dismissals += worklist.dismissals
+        if race is not None and explores(Scenario.RIVAL):
+            yield from self._race_on_other_rows(part, race)
 
     def survey(self, replayer: Replayer) -> Footprint:
         with usual_testbed(self._copy, ActorPart(replayer), self._options.declarations) as (testbed, once):
@@ -228,6 +222,25 @@ class Examination:
     def _add_obstacle(self, part: ActorPart, obstacle: NotExamined) -> None:
         self._result_of(part).add_obstacle(obstacle)
         self._results.attribute_to(part.replayer.recording.test)
+
+    def _race_on_other_rows(self, part: ActorPart, race: RequestRace) -> Iterator[None]:
+        """Run the stages that follow a double submit."""
+        recording = part.replayer.recording
+        result = self._result_of(part)
+        if race.testbed.rows is not recording.snapshot.tables:
+            yield
+            with self._noting_obstacle(part):
+                self._race_for_first_use(part, race)
+
+        if not recording.kind.has_caller:  # nobody competes with a task for the last item
+            return
+        worklist = Worklist(race.baseline, race.found)
+        for contention in worklist.contentions(self._copy):
+            yield
+            with self._noting_obstacle(part):
+                self._compete(part, contention, worklist)
+        result.skips |= worklist.skips
+        result.dismissals += worklist.dismissals
 
     def _race_for_first_use(self, part: ActorPart, usual: RequestRace) -> None:
         """Race without the rows that ``usual_testbed`` has added, in case production lacks them, too."""

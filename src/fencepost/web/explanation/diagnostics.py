@@ -47,6 +47,7 @@ from fencepost.web.explanation.places import (
 )
 from fencepost.web.explanation.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.explanation.trails import trail_of
+from fencepost.web.explanation.write_backs import is_unprotected_write_back
 from fencepost.web.scenarios.crashes import HarmfulCrash
 from fencepost.web.scenarios.early_starts import EarlyTask, unseen_writes
 from fencepost.web.scenarios.protection import writes_in
@@ -133,6 +134,7 @@ def explain_race(
         background=[one_line(timeline.secrets.conceal(note)) for note in _notes_on_cause(kind, conclusion)],
         former=_former_identities(harm, [*race.baseline.alone, run, *race.baseline.serial]),
         direct_calls=_direct_calls(recordings, race.baseline.alone, window),
+        is_write_back=scenario is Scenario.PAIR and window is not None and is_unprotected_write_back(race, window),
     )
 
 

@@ -5,6 +5,8 @@ import contextlib
 import pytest
 
 from fencepost.base.errors import ConfigError
+from fencepost.storage.scratch import sweep
+from fencepost.web.plugin.base_revision.contacts import RECORDER, ContactRecorder
 from fencepost.web.recording.edits.git import working_tree
 from fencepost.web.recording.edits.impact import impact_of
 from fencepost.web.recording.edits.watch import Watch
@@ -23,3 +25,9 @@ def start_watching(config: pytest.Config, revision: str) -> None:
     resources = contextlib.ExitStack()
     resources.enter_context(config.stash[WATCH].installed())
     config.add_cleanup(resources.close)
+
+    sweep()  # a run that was killed may have left a copy of the base revision, with the user's secrets
+    config.stash[RECORDER] = ContactRecorder(config)
+    if not config.stash[WATCH].is_idle:
+        config.pluginmanager.register(config.stash[RECORDER], "fencepost-contacts")
+        resources.enter_context(config.stash[RECORDER].watching())

@@ -176,6 +176,9 @@ class RecordingHooks:
             offer_readers(kept.readers, service)
             refusals = [each.as_partner() if each.trace in unaffected else each for each in kept.refusals]
             candidates = [each.as_partner() if each.trace in unaffected else each for each in kept.candidates]
+            if self._options.focus is not None:
+                is_in_focus = self._options.is_in_focus
+                candidates = [each.as_irreplaceable() if is_in_focus([each.recording]) else each for each in candidates]
             with self._taking_turn() if candidates else contextlib.nullcontext():
                 submit_new(candidates, refusals, service, has_pool=self._options.max_pairs != 0)
         units = [replace(unit, is_affected=trace not in unaffected) for trace, unit in kept.traced.items()]

@@ -1,13 +1,14 @@
 """Registers the pytest hooks of ``--fencepost``. ``_fencepost_pytest`` imports this only if that flag is given."""
 
 import contextlib
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.data.options import Options
-from fencepost.web.plugin.base_revision.respondent import register_respondent
+from fencepost.web.plugin.base_revision.respondent import RESPONDENT, register_respondent
 from fencepost.web.plugin.changed import WATCH
 from fencepost.web.plugin.configuration import options_of, report_options_of
 from fencepost.web.plugin.recording import RecordingHooks
@@ -29,6 +30,8 @@ def register(config: pytest.Config) -> None:
     register_respondent(config)
     try:
         options = options_of(config)
+        if respondent := config.stash.get(RESPONDENT, None):
+            options = replace(options, focus=respondent.focus)
         if worker_input := getattr(config, "workerinput", None):
             recording = RecordingHooks(worker_input[SOCKET_KEY], options, config.stash.get(WATCH, None))
         else:

@@ -144,6 +144,7 @@ class ReportingHooks:
             report = replace(report, setup_advice=django_setup_advice(self._config))
         if respondent := self._config.stash.get(RESPONDENT, None):
             respondent.respond(report)
+            return report  # nobody reads its files
         report = ask_base(self._config, report, time.monotonic() - self._started_s, self._monitor.say)
         if self._options.accept:
             report = accept_findings(report)

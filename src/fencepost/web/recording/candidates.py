@@ -48,6 +48,8 @@ class Candidate:
     """Whether earlier requests of this process have had all of its features."""
     has_caller: bool = False
     """Whether it is a discovered function, and earlier requests of this process have made all of its writes."""
+    is_irreplaceable: bool = False
+    """Whether it must join the pool itself, since the base revision is asked about a pair with it."""
     followers: list[Follower] = field(default_factory=list)
 
     @property
@@ -68,6 +70,10 @@ class Candidate:
     def as_partner(self) -> Self:
         """Return the candidate of a request that the edits of ``--fencepost-changed`` do not affect."""
         return replace(self, recording=replace(self.recording, is_partner=True))
+
+    def as_irreplaceable(self) -> Self:
+        own_feature = ("is asked for", self.recording.test, self.features)
+        return replace(self, features=self.features | {own_feature}, is_irreplaceable=True)
 
     def wants_as_follower(self, endpoint: str, trace: RequestTrace) -> bool:
         """Return whether a later request may show harm. The examiner repeats the request itself in any case."""
@@ -152,7 +158,7 @@ def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
 
 
 def _own_job(candidate: Candidate, service: Channel) -> Job:
-    is_variant = candidate.has_caller or service.ask(IsKnown(candidate.lines))
+    is_variant = not candidate.is_irreplaceable and (candidate.has_caller or service.ask(IsKnown(candidate.lines)))
     return replace(_job([candidate], candidate.features), is_variant=is_variant)
 
 

@@ -17,10 +17,10 @@ from fencepost.base.heap import instances_of, patch_all_modules
 from fencepost.base.patching.attributes import hold_until_exit, patch_permanently
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination, intercept_connects
-from fencepost.sandbox import kernel
+from fencepost.sandbox import entry, kernel
 from fencepost.sandbox.audit import Handlers, Sandbox, full_path, open_by_full_path, real_path
 from fencepost.sandbox.descriptors import address_text
-from fencepost.sandbox.permit import Permit
+from fencepost.sandbox.permit import Permit, inherited_permit
 from fencepost.web.adapters.orms.base import Address
 from fencepost.web.replay.hosts import answer_own_name
 from fencepost.web.replay.link import ExaminerLink
@@ -37,6 +37,8 @@ class ReplaySandbox(Sandbox):
 
     def __init__(self, address: Address, scratch: str, link: ExaminerLink) -> None:
         super().__init__(Permit(directory=scratch), lambda breach: link.block(breach.action))
+        if inherited_permit():  # the tests of the base revision are in a sandbox themselves
+            entry.enter().is_superseded = True
         self.allows_forks = False
         self._address = address
         self._block = link.block

@@ -149,7 +149,8 @@ class Report:
         return self.answers_of_base.get(Harm.of(finding, self.scope.root))
 
     def is_old(self, finding: Finding) -> bool:
-        return self.answer_of_base(finding) == Answer(Age.OLD)
+        answer = self.answer_of_base(finding)
+        return answer is not None and answer.age is Age.OLD
 
     def is_error(self, finding: Finding) -> bool:
         return finding.is_harmful or self.options.strict

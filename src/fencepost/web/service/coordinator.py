@@ -99,7 +99,7 @@ class Coordinator:
     def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
         """Take over a job of a test, and its checkpoints."""
         with self._changed:
-            if job.is_pair and not job.is_rivalry:
+            if job.is_pair and not job.is_rivalry and self._options.is_in_focus(job.requests):
                 self._pairs.exclude(job.pair)
             if job.is_partner and not job.is_other_payload:
                 self._backlog.deduplicator.leave_out(job.features)
@@ -197,10 +197,10 @@ class Coordinator:
             return results
 
     def _is_needless(self, job: Job) -> bool:
-        """Return whether a job is a partner that cannot be in any pair, or a pair that another shard races."""
+        """Return whether a job is a partner that cannot be in any pair, or a pair that this run is not to race."""
         if job.is_partner:
             return not job.joins_pool or self._options.max_pairs == 0
-        return job.is_pair and not self._options.shard.owns(*job.pair)
+        return job.is_pair and not (self._options.shard.owns(*job.pair) and self._options.is_in_focus(job.requests))
 
     def _plan(self) -> None:
         """Let each planner react to a change of the backlog, and wake the threads that wait."""

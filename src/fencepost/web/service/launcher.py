@@ -7,9 +7,11 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import IMPORT_ROOT
+from fencepost.sandbox.permit import VARIABLE, inherited_permit
 from fencepost.storage.postgres.server import named_server
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.data.channel import Channel
@@ -62,7 +64,14 @@ def start_module(name: str, *, shared: tuple[int, ...] = ()) -> tuple[subprocess
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             pass_fds=descriptors,
-            env={name: value for name, value in os.environ.items() if not name.startswith(("COV_CORE_", "COVERAGE_"))},
+            env=_environment(),
             start_new_session=True,  # Ctrl-C goes to pytest, which then stops this process in an orderly way
         )
     return process, ours
+
+
+def _environment() -> dict[str, str]:
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("COV_CORE_", "COVERAGE_"))}
+    if permit := inherited_permit():  # on the base revision; no code of the user runs here, and the copies are new
+        environment[VARIABLE] = replace(permit, postgres_databases=None, redis_databases=None).encode()
+    return environment

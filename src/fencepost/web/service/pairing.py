@@ -37,9 +37,9 @@ class PairPlanner:
     """The pool, and the line in front of it."""
 
     def __init__(self, backlog: Backlog, options: Options) -> None:
-        self.pool = Pool(options.max_pairs)
+        self.pool = Pool(options.max_pairs, options.is_in_focus)
         self._backlog = backlog
-        self._shard = options.shard
+        self._options = options
         self._line: deque[_Newcomer | Pair] = deque()
         """The newcomers, and the pairs within one test, which have their jobs already and must not be chosen again."""
         self._omissions: set[str] = set()
@@ -80,14 +80,15 @@ class PairPlanner:
     def _admit(self, newcomer: _Newcomer) -> None:
         recording, checkpoint, open_job = newcomer
         footprint = open_job.state.footprint if open_job else Footprint()
-        if footprint is None:  # the job has failed, or was redundant
+        if footprint is None or not self._options.is_in_focus([recording]):  # the job may have failed, or be redundant
             checkpoint.close()
             return
         is_other_payload = open_job is None or open_job.job.is_other_payload
         member = Member(recording, checkpoint, is_other_payload, footprint)
         for rivals, column in self.pool.rivals_of(member):
             features = features_of_rivalry(recording.endpoint, column)
-            if self._backlog.deduplicator.is_open(features):
+            is_in_focus = self._options.is_in_focus([each.recording for each in rivals])
+            if is_in_focus and self._backlog.deduplicator.is_open(features):
                 self._add_job(rivals, features)
         for choice in self.pool.add(member):
             self._add_job(choice)
@@ -101,7 +102,7 @@ class PairPlanner:
             is_from_pool=True,
             is_rivalry=rivalry is not None,
         )
-        if job.is_partner or not self._shard.owns(*job.pair):
+        if job.is_partner or not self._options.shard.owns(*job.pair):
             self._backlog.deduplicator.leave_out(job.features)
         elif any(member.is_released for member in members):
             self._backlog.deduplicator.leave_out(job.features)

@@ -24,7 +24,7 @@ Invariants
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import IntEnum, auto
 from functools import cached_property, partial
@@ -122,9 +122,10 @@ Choice = tuple[Member, Member]
 class Pool:
     """A sliding window over the requests, from which pairs are chosen."""
 
-    def __init__(self, limit: int | None) -> None:
+    def __init__(self, limit: int | None, may_pair: Callable[[Sequence[RecordedUnit]], bool] = lambda _: True) -> None:
         """Create an empty pool. ``limit`` replaces the default budget."""
         self._limit = limit
+        self._may_pair = may_pair
         self._members: dict[Member, _Entry] = {}
         self._entries: list[_Entry] = []
         """All requests so far."""
@@ -192,7 +193,7 @@ class Pool:
                 if is_specific and (entry.is_partner or earlier.is_partner):
                     self._with_partners.add(pair)
         for other, earlier in self._members.items():
-            if found := _conflicts(entry, earlier):
+            if self._may_pair([member.recording, other.recording]) and (found := _conflicts(entry, earlier)):
                 self._conflicts[member, other] = found
         self._entries.append(entry)
         self._members[member] = entry

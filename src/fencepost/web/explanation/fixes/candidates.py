@@ -8,9 +8,7 @@ read* is the earliest read after which such a pause does harm. No later lock can
         silo = Silo.objects.get(pk=load.silo_id)  # with a lock only here, the load is still added twice
 """
 
-import ast
 from bisect import bisect_left
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import groupby
 
@@ -18,14 +16,13 @@ from fencepost.races.statements import Statement
 from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.findings import Scenario
 from fencepost.web.data.recordings import OrmName
-from fencepost.web.data.writes import assigned_columns
-from fencepost.web.execution.call_sites import application_sites, definition_around
-from fencepost.web.execution.changes import ChangeType, column_of, inserted_tables, without_times
+from fencepost.web.execution.call_sites import application_sites
+from fencepost.web.execution.changes import column_of, inserted_tables
 from fencepost.web.execution.testbed import queried_by
 from fencepost.web.explanation.fixes.constraints import constraint_against
 from fencepost.web.explanation.places import ReadWindow, SoloStep, data_writes, earliest_harmful
+from fencepost.web.explanation.write_backs import written_back
 from fencepost.web.scenarios.races import HarmfulRace
-from fencepost.web.scenarios.rivals.rows import RowGraph
 from fencepost.web.triage.harm import Harm
 from fencepost.web.triage.races import judge_race
 
@@ -72,33 +69,15 @@ def parents_sought(window: ReadWindow) -> list[str]:
 
 def _narrow_save(race: HarmfulRace, window: ReadWindow) -> NarrowSave | None:
     """Return the save whose only harm is that it writes back columns of its row that the code has not touched."""
-    lost = without_times(race.harm.missing) or race.harm.missing
     writes = [each for each in data_writes(window.alone) if race.harm.subject in each.effects.written_tables]
-    if race.baseline.recording.orm is not OrmName.DJANGO or not lost or race.harm.extra or len(writes) != 1:
-        return None
-    if any((each.verb, each.table) != (ChangeType.UPDATE, race.harm.subject) for each in lost):
+    lost = written_back(race, window)
+    if race.baseline.recording.orm is not OrmName.DJANGO or not lost or len(writes) != 1:
         return None
     (write,) = writes
-    rows = RowGraph.before(window.alone)
-    table = rows.tables[race.harm.subject]
-    key = {column for region in write.effects.updates for column, _ in region.where}
-    saves_whole_row = set(table.stored_columns) - assigned_columns(write.request.text) <= key
     own = [each for each in window.alone.changes if each.table == race.harm.subject]
-    is_in_saved_row = len({each.row for each in (*lost, *own)}) == 1
-
-    columns = frozenset(column_of(each.column) for each in lost)
-    touched = {column_of(each.column) for each in own} | set(_assigned_attributes(write))
-    is_untouched = touched.isdisjoint({*columns, *(each.removesuffix("_id") for each in columns)})
-    is_supported = saves_whole_row and is_in_saved_row and is_untouched and application_sites(write.request.stack)
-    return NarrowSave(write, columns) if is_supported and not race.baseline.refuses_second else None
-
-
-def _assigned_attributes(write: Statement) -> Iterator[str]:
-    """Yield what the functions of a write assign to. ``tank.due = next_date()`` may keep the value only by chance."""
-    for site in application_sites(write.request.stack):
-        for node in ast.walk(definition_around(site.path, site.line) or ast.Pass()):
-            if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
-                yield node.attr
+    is_in_saved_row = len({(each.table, each.row) for each in (*lost, *own)}) == 1
+    is_supported = is_in_saved_row and application_sites(write.request.stack) and not race.baseline.refuses_second
+    return NarrowSave(write, frozenset(column_of(each.column) for each in lost)) if is_supported else None
 
 
 def _first_stale_read(race: HarmfulRace, scenario: Scenario, window: ReadWindow) -> Statement | None:

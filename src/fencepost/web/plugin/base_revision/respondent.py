@@ -1,10 +1,8 @@
 """The side of the run on the base revision. It gets the option ``--fencepost-respond-to``, with an ``Errand``."""
 
-import inspect
-import os
 import pickle
 import sys
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Self
@@ -12,6 +10,8 @@ from typing import Self
 import pytest
 
 from fencepost.base.text import one_line
+from fencepost.web.data.options import Topic
+from fencepost.web.plugin.base_revision.surroundings import imported_files, imported_packages
 from fencepost.web.regression.originals import own_node_id
 from fencepost.web.reporting.base_revision import Survey
 from fencepost.web.reporting.report import Report
@@ -24,9 +24,14 @@ class Errand:
     """What the run is to do, and a private directory through which it answers."""
 
     directory: Path
-    tests: Collection[str]
+    root: Path
+    """The copy of the project."""
+    tests: Sequence[str]
+    focus: Collection[Topic]
     new_modules: Mapping[Path, bytes]
     """The modules that the pull request has changed, with their new contents. The run must import none of them."""
+    new_requirements: Mapping[str, str]
+    """The file in which the pull request has named each of these packages. The run must not import those, either."""
 
     def save(self) -> None:
         (self.directory / "errand").write_bytes(pickle.dumps(self))
@@ -59,6 +64,7 @@ class Respondent:
 
     def __init__(self, config: pytest.Config, errand: Errand) -> None:
         """Override the options. Call this before they are read."""
+        self.focus = errand.focus
         self._errand = errand
         vars(config.option).update(
             fencepost_accept=False,
@@ -75,15 +81,22 @@ class Respondent:
     def pytest_collection(self, session: pytest.Session) -> None:
         """Collect only the files of the tests. The command line may name one that the base lacks."""
         config = session.config
-        files = {config.rootpath / test.partition("::")[0] for test in self._errand.tests}
-        config.args = [str(file) for file in sorted(files) if file.exists()] or config.args
+        files = dict.fromkeys(config.rootpath / test.partition("::")[0] for test in self._errand.tests)
+        config.args = [str(file) for file in files if file.exists()] or config.args
 
-    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        items[:] = [item for item in items if one_line(own_node_id(item)) in self._errand.tests]
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
+        """Keep the order that other plugins choose, but not their selection. pytest-split would split these again."""
+        wanted = [item for item in items if one_line(own_node_id(item)) in self._errand.tests]
+        yield
+        items[:] = [item for item in dict.fromkeys([*items, *wanted]) if item in wanted]
 
     def pytest_sessionfinish(self) -> None:
         for origin in self._new_modules_in_use():
             self._errand.invalidate(f"its tests import {origin}, which is the changed code")
+        requirements = self._errand.new_requirements
+        for name in sorted(imported_packages(self._errand.root) & requirements.keys()) if requirements else ():
+            self._errand.invalidate(f"its tests import {name}, for which {requirements[name]} has a new line")
 
     def respond(self, report: Report) -> None:
         survey = Survey.of(report.results, report.scope.outcomes, report.scope.root)
@@ -94,11 +107,10 @@ class Respondent:
         new_modules = self._errand.new_modules
         copies = {(path.name, content) for path, content in new_modules.items() if content.strip()}
         names = {name for name, _ in copies}
-        for module in list(sys.modules.values()):
-            origin = inspect.getattr_static(module, "__file__", None)  # `getattr` would load a lazy module
-            if not isinstance(origin, str) or not os.path.isfile(origin):
+        for _, origin in imported_files():
+            if not origin.is_file():
                 continue
-            path = Path(origin).resolve()
+            path = origin.resolve()
             if path in new_modules or (path.name in names and (path.name, path.read_bytes()) in copies):
                 yield path
 

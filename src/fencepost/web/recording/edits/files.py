@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import tomllib
 from collections.abc import Sequence
 from itertools import zip_longest
@@ -16,9 +17,10 @@ _INERT_FILES = (
     *("*.log", "*.pyc", ".coverage", ".coverage.*"),
 )
 """Documentation, what only a browser reads, translations, and what a test run leaves behind."""
+_SOURCES_OF_EXTENSIONS = ("*.c", "*.pyx", "*.rs")
 _SET_UP_FILES = (
     *("*requirements*.txt", "*requirements*.in", "requirements/*", "constraints*.txt", "environment.y*ml"),
-    *("Pipfile*", "pdm.lock", "poetry.lock", "pylock*.toml", "uv.lock", ".python-version", "*.c", "*.pyx", "*.rs"),
+    *("Pipfile*", "pdm.lock", "poetry.lock", "pylock*.toml", "uv.lock", ".python-version", *_SOURCES_OF_EXTENSIONS),
     *("pyproject.toml", "setup.cfg", "setup.py", "tox.ini", "tox.toml", "*pytest.ini", "*pytest.toml", "*.env"),
 )
 """The dependencies, the sources of extensions and the configuration of the tests. They act before any test runs."""
@@ -29,6 +31,11 @@ _SET_UP_TABLES = {
 _TEMPLATE_FILES = ("*.html", "*.j2", "*.jinja", "*.jinja2")
 _TEXT_FILES = ("*.css", "*.htm", "*.js", "*.md", "*.rst", "*.svg", "*.txt", "*.xml")
 """What is a template only in a directory of templates."""
+_SCHEMA_DEFINITION = re.compile(
+    r"""(?i: \b(CREATE|ALTER|DROP) (\s+\w+){0,3}? \s+ (TABLE|INDEX|VIEW|TRIGGER|FUNCTION|PROCEDURE|TYPE|DOMAIN|RULE)\b )
+    | \b( Table | Column | mapped_column | Index | \w+Constraint | DDL | op\.\w+ ) \(""",
+    re.VERBOSE,
+)
 
 
 def is_template(file: str) -> bool:
@@ -42,6 +49,15 @@ def is_inert(file: str) -> bool:
 
 def is_set_up(file: str) -> bool:
     return matches(file, _SET_UP_FILES)
+
+
+def is_source_of_extension(file: str) -> bool:
+    return matches(file, _SOURCES_OF_EXTENSIONS)
+
+
+def may_define_schema(source: str) -> bool:
+    """Return whether SQL or Python has something like ``ALTER TABLE``, ``Index(...)`` or ``op.drop_column(...)``."""
+    return bool(_SCHEMA_DEFINITION.search(source))
 
 
 def set_up_in(file: str, content: bytes) -> object:

@@ -4,11 +4,14 @@ Git names the target of a symbolic link, whereas Python and the frameworks name 
 each *alias* that a link gives it, and has changed under that name, too.
 """
 
+import contextlib
 import os
+import shutil
 import subprocess
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import partial
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
@@ -17,6 +20,12 @@ from fencepost.base.text import one_line
 _DIFF = ("-c", "diff.autoRefreshIndex=true", "diff", "--raw", "-z", "--no-renames", "--ignore-submodules=untracked")
 """The untracked files of a submodule do not count, since a test run leaves some there."""
 _VARIABLES_OF_HOOKS = ("GIT_DIR", "GIT_COMMON_DIR", "GIT_INDEX_FILE")
+_VARIABLES_OF_REPOSITORY = (*_VARIABLES_OF_HOOKS, "GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX")
+_PLAIN_INDEX = (
+    *("-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false", "-c", "core.fsmonitor=false"),
+    *("-c", f"core.hooksPath={os.devnull}"),
+)
+"""With these, Git writes an index as one whole file, and tells neither a daemon nor a hook."""
 
 
 class Mode(StrEnum):
@@ -66,7 +75,33 @@ class WorkingTree:
         file = self.originals.get(file, file)
         if self.is_added(file) or self.is_directory(file):
             return b""
-        return _git(self.root, "cat-file", "blob", f"{self.commit}:{file}")
+        return _git(self.root, "cat-file", "--filters", f"{self.commit}:{file}")
+
+    def check_out(self, files: Sequence[str], directory: Path) -> None:
+        """Create a repository whose ``HEAD`` is the revision, and write these files of it.
+
+        It borrows the user's objects, and has the tags, since a project may ask Git for its version. ``git worktree``
+        would write to the user's repository, and ``git clone`` would leave a fetched commit of a shallow one behind.
+        """
+        object_format, common = _lines(
+            _git(self.root, "rev-parse", "--show-object-format", "--path-format=absolute", "--git-common-dir")
+        )
+        directory.mkdir(parents=True)
+        own = partial(_git, directory, environment=without_repository(os.environ))
+        own("init", "--template=", f"--object-format={object_format}")
+        Path(directory, ".git/objects/info/alternates").write_bytes(os.fsencode(f"{common}/objects\n"))
+        with contextlib.suppress(FileNotFoundError):
+            shutil.copy(Path(common, "shallow"), directory / ".git")
+        tags = _git(self.root, "for-each-ref", "--format=%(objectname) %(refname)", "refs/tags")
+        Path(directory, ".git/packed-refs").write_bytes(tags)
+        Path(directory, ".git/HEAD").write_text(f"{self.commit}\n")
+
+        # These two run in the user's repository, for its filters, but with the index of the new one.
+        environment = _environment(self.root) | {"GIT_INDEX_FILE": f"{directory}/.git/index"}
+        users = partial(_git, self.root, *_PLAIN_INDEX, environment=environment)
+        users("read-tree", "--no-recurse-submodules", self.commit)
+        names = b"".join(os.fsencode(file) + b"\0" for file in files)
+        users("checkout-index", f"--prefix={directory}/", "-z", "--stdin", stdin=names)
 
 
 def working_tree(revision: str, directory: Path) -> WorkingTree:
@@ -140,10 +175,15 @@ def _fields(output: bytes) -> list[str]:
     return [os.fsdecode(each) for each in output.split(b"\0") if each]
 
 
-def _git(directory: Path, *arguments: str) -> bytes:
+def _lines(output: bytes) -> list[str]:
+    return os.fsdecode(output).splitlines()
+
+
+def _git(directory: Path, *arguments: str, environment: Mapping[str, str] | None = None, stdin: bytes = b"") -> bytes:
     command = ["git", *arguments]
+    environment = environment or _environment(directory)
     try:
-        process = subprocess.run(command, cwd=directory, env=_environment(directory), capture_output=True, check=False)  # noqa: S603
+        process = subprocess.run(command, cwd=directory, env=environment, input=stdin, capture_output=True, check=False)  # noqa: S603
     except OSError as error:
         raise ConfigError(f"--fencepost-changed needs Git ({error})") from None
     if process.returncode:
@@ -160,3 +200,8 @@ def _environment(directory: Path) -> dict[str, str]:
     if "GIT_WORK_TREE" in os.environ or not can_be_found:
         return dict(os.environ)
     return {name: value for name, value in os.environ.items() if name not in _VARIABLES_OF_HOOKS}
+
+
+def without_repository(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables for a process that is to work in another repository than the user's."""
+    return {name: value for name, value in environment.items() if name not in _VARIABLES_OF_REPOSITORY}

@@ -81,6 +81,12 @@ class Impact:
     tests: dict[str, str] = field(default_factory=dict)
     """The affected tests, each as ``file``, ``file::name`` or ``Class.method``."""
     fixtures: dict[str, str] = field(default_factory=dict)
+    added: set[str] = field(default_factory=set)
+    """The functions and classes of the application that the revision does not have, as ``file::name``."""
+    alters_models: bool = False
+    """Whether a model is affected by more than an addition, such as that of a field or of a migration."""
+    schema_edit: str = ""
+    """An edit that may change the schema of the database, if there is one."""
 
 
 def impact_of(tree: WorkingTree, test_patterns: Sequence[str], unit_functions: Sequence[str] = ()) -> Impact:
@@ -136,6 +142,7 @@ class _Analysis:
             step = queue.popleft()
             if step.state not in seen:
                 seen.add(step.state)
+                self._note_effect_on_data(step)
                 is_test_code = self._is_test_code(step.definition.file)
                 queue += self._follow_test_code(step) if is_test_code else self._follow(step)
         if self._callers:
@@ -173,6 +180,8 @@ class _Analysis:
             return [_Step(definition, definition)]
         old = self._tree.read_old(file)
         new = self._tree.read(file)
+        if not file.endswith(".py") and files.may_define_schema((old + new).decode(errors="replace")):
+            self._note_schema_edit(file)
         if files.is_set_up(file):
             if files.set_up_in(file, old) == files.set_up_in(file, new):
                 return []
@@ -194,11 +203,13 @@ class _Analysis:
         former = differing(old, new)
         if not self._is_test_code(file):
             self._impact.functions |= _changed_functions(current, former)
+            self._impact.added |= _places_in(current) - _places_in(old)
         return [*(_Step(each, each) for each in current), *(_Step(each, each, is_former=True) for each in former)]
 
     def _edits_in_migration(self, definitions: Sequence[Definition]) -> list[_Step]:
         migration = Definition(definitions[0].file, DefinitionKind.STATEMENT, definitions[-1].node)
         words = conventions.words_of_migration(definitions)
+        self._note_schema_edit(migration.file)
         self._impact.tables |= dict.fromkeys(words, migration.file)
         models = [
             model
@@ -209,6 +220,26 @@ class _Analysis:
         if any(name.startswith(("Run", "exec", "drop_index")) for each in definitions for name in each.names):
             self._affect_all(f"{migration.location} has changed, and is a migration that may change any table")
         return [_Step(model, migration, migration) for model in models]
+
+    def _note_effect_on_data(self, step: _Step) -> None:
+        definition = step.definition
+        is_in_model = definition.kind in (DefinitionKind.MODEL, DefinitionKind.FIELD)
+        # A field that was changed or removed has a former version. What only follows from a new one is no alteration.
+        follows_from_code = not (step.used is None or step.is_through_data or step.uses(DefinitionKind.STATEMENT))
+        self._impact.alters_models |= is_in_model and (step.is_former or follows_from_code)
+
+        if step.is_through_data:
+            return  # the first model on the way has counted
+        if is_in_model:  # a method such as `save` affects its model, but not its table
+            may_change_schema = not step.uses(DefinitionKind.METHOD)
+        else:  # a statement may be built from a constant, but does not change because its function calls edited code
+            is_edited = step.used is None or step.edit.kind is DefinitionKind.VARIABLE
+            may_change_schema = is_edited and files.may_define_schema(ast.unparse(definition.node))
+        if may_change_schema:
+            self._note_schema_edit(str(step.edit))
+
+    def _note_schema_edit(self, edit: str) -> None:
+        self._impact.schema_edit = self._impact.schema_edit or edit
 
     def _follow(self, step: _Step) -> list[_Step]:
         """Take note of an affected definition of the application, and return the steps to what that affects."""
@@ -409,6 +440,11 @@ class _Analysis:
 def _changed_functions(current: Sequence[Definition], former: Sequence[Definition]) -> set[str]:
     before = {(place, ast.dump(node)) for each in former for place, node in each.functions()}
     return {place for each in current for place, node in each.functions() if (place, ast.dump(node)) not in before}
+
+
+def _places_in(definitions: Sequence[Definition]) -> set[str]:
+    classes = {str(each) for each in definitions if each.kind is DefinitionKind.CLASS}
+    return classes | {place for each in definitions for place, _ in each.functions()}
 
 
 def _described(definition: Definition) -> str:

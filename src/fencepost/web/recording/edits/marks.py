@@ -33,6 +33,8 @@ class Mark:
     """The edit that affects it."""
     is_for_requests: bool
     """Whether it matters only if a request passes it. Otherwise its code may also leave a callback behind."""
+    only_uses_data: bool = False
+    """Whether its code is as it was and calls no changed code, but uses an affected model or template."""
     may_run_on_import: bool = False
     """Whether its function only returns. On import, the result goes to a definition that the analysis has followed."""
 
@@ -56,9 +58,9 @@ class MarkingLoader(SourceFileLoader):
             edit = impact.code[definition]
             uses_only_data = definition not in impact.callers
             for place, node in definition.functions():
-                self._marks[_position_of(node)] = Mark(place, edit, uses_only_data, only_returns(node))
+                self._marks[_position_of(node)] = Mark(place, edit, uses_only_data, uses_only_data, only_returns(node))
             if definition.kind is DefinitionKind.ROUTE:
-                self._marks[_position_of(definition.node)] = Mark(str(definition), edit, uses_only_data)
+                self._marks[_position_of(definition.node)] = Mark(str(definition), edit, uses_only_data, uses_only_data)
 
     def get_code(self, _name: str) -> CodeType:
         return self.source_to_code(self.get_data(self.path), self.path)
@@ -97,7 +99,9 @@ class MarkingLoader(SourceFileLoader):
             edit = self._impact.code[definition]
             self._observer.note_model(value, edit)
             if definition in self._impact.views:
-                _mark_instances(value, self._observer.note_mark, Mark(str(definition), edit, is_for_requests=True))
+                only_uses_data = definition not in self._impact.callers
+                mark = Mark(str(definition), edit, is_for_requests=True, only_uses_data=only_uses_data)
+                _mark_instances(value, self._observer.note_mark, mark)
 
 
 @dataclass(frozen=True)

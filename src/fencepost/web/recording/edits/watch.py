@@ -43,6 +43,7 @@ class Watch:
     def __init__(self, root: Path, impact: Impact) -> None:
         self.is_idle = impact == Impact()
         """Whether no request can be affected, whatever the tests do."""
+        self.schema_edit = impact.schema_edit
         self._root = root
         self._impact = impact
         self._sightings = Sightings(impact.reason_for_all, impact.fixtures)
@@ -64,6 +65,8 @@ class Watch:
         """The marks that each unit of the current test has passed, in their order."""
         self._left_behind: dict[Mark, None] = {}
         """The marks that the current test has passed outside of its requests."""
+        self._handlers: dict[RequestTrace, str] = {}
+        """The first affected function or class that each unit of the current test has entered itself."""
 
     def affects_all(self) -> bool:
         """Return whether it is known by now that any request is affected."""
@@ -136,6 +139,8 @@ class Watch:
         running = list(self._running)
         for trace in running:
             self._marks.get(trace, {})[mark] = None
+            if "::" in mark.place:  # unlike a route or a template
+                self._handlers.setdefault(trace, mark.place)
         if mark.is_for_requests:
             return
         is_starting = not self._have_tests_begun or _is_importing()
@@ -157,19 +162,24 @@ class Watch:
         marks = self._marks
         edit_of_test = self._edit_of_test(item)
         has_marks = bool(self._left_behind) or any(marks.values())
+        handlers = self._handlers
         self._marks = {}
         self._left_behind = {}
+        self._handlers = {}
 
         edits = results.edits
         edits.is_idle |= self.is_idle
         edits.functions |= self._impact.functions
         reached = {self._real_places.get(mark.place) for trace in marks if trace.writes for mark in marks[trace]}
         edits.reached |= {place for place, real in self._real_places.items() if real in reached}
+        edits.new_endpoints |= {str(trace.ended_as) for trace in handlers if handlers[trace] in self._impact.added}
         tables = self._affected_tables()
         unaffected = set()
         for trace in marks:
             found = [mark.edit for mark in marks[trace]]
             found += [tables[table] for table in sorted(trace.used_tables & tables.keys())]
+            if (found and self._impact.alters_models) or not all(mark.only_uses_data for mark in marks[trace]):
+                edits.changed_endpoints.add(str(trace.ended_as))
             if trace.discovered and not trace.is_arrangement:
                 found.append(self._impact.callees.get(trace.discovered.name.replace("<locals>.", ""), ""))
             # A new test mostly prepares its rows as an earlier one has. A full run would not examine that again.
@@ -186,13 +196,7 @@ class Watch:
         affected = {trace.ended_as for trace in marks.keys() - unaffected}
         if has_marks or edit_of_test:  # it is not known what the writers have run that were no units
             affected |= results.endpoints.keys() - {trace.ended_as for trace in marks}
-        for name in results.endpoints.keys() - affected:
-            if results.endpoints.pop(name).writing_requests:
-                edits.unaffected.add(name)
-        for trace in unaffected:
-            if trace.writes and not trace.discovered:
-                edits.unaffected.add(str(trace.ended_as))
-                results.excluded_writes |= trace.writes  # it may hold a lock for a function whose test has changed
+        _leave_out(results, results.endpoints.keys() - affected, unaffected)
         return unaffected
 
     def _affect_all(self, reason: str) -> None:
@@ -242,7 +246,7 @@ class Watch:
     def _note_template(self, name: str) -> None:
         for file, edit in self._impact.templates.items():
             if is_path_of(name, file):
-                self.note_mark(Mark(file, edit, is_for_requests=True))
+                self.note_mark(Mark(file, edit, is_for_requests=True, only_uses_data=True))
 
     def _affected_tables(self) -> dict[str, str]:
         """Return the edit that affects each table, by its name in lower case."""
@@ -290,6 +294,17 @@ class Watch:
         """Return the affected file to which a path leads, whatever its name is."""
         identity = _identity_of(origin)
         return [self._identities[identity]] if identity in self._identities else []
+
+
+def _leave_out(results: Results, endpoints: set[str], traces: set[RequestTrace]) -> None:
+    """Take the unaffected endpoints out of the results of a test, and take note of its unaffected units."""
+    for name in endpoints:
+        if results.endpoints.pop(name).writing_requests:
+            results.edits.unaffected.add(name)
+    for trace in traces:
+        if trace.writes and not trace.discovered:
+            results.edits.unaffected.add(str(trace.ended_as))
+            results.excluded_writes |= trace.writes  # it may hold a lock for a function whose test has changed
 
 
 def _identity_of(path: str | Path) -> tuple[int, int] | None:

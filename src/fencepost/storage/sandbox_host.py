@@ -6,6 +6,7 @@ import re
 import shutil
 import sys
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
@@ -15,7 +16,7 @@ from fencepost.sandbox import entry, kernel
 from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.outbox import Outbox
 from fencepost.sandbox.permit import Permit
-from fencepost.sandbox.policy import Policy, Resource
+from fencepost.sandbox.policy import Resource
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.scratch import scratch_directory
 
@@ -32,19 +33,26 @@ _DENIED_WARNING = (
 class SandboxHost:
     """Prepares the sandbox for one process, which needs ``environment`` to enter it. Close it after that has ended.
 
-    ``locations`` are the directories and the URLs of servers that Fencepost's options name. Empty ones are ignored.
+    The permit gets a new directory, the exceptions in the environment, and the ``locations``. Those are the directories
+    and the URLs of servers that Fencepost's options name. Empty ones are ignored.
     """
 
-    def __init__(self, policy: Policy, locations: Iterable[str]) -> None:
+    def __init__(self, permit: Permit, locations: Iterable[str]) -> None:
         paths, servers = _paths_and_servers(locations)
-        policy = policy.with_environment()
         with contextlib.ExitStack() as cleanup:
             directory = str(cleanup.enter_context(scratch_directory(executable=True)))
             self._outbox = Outbox(directory)
             self._outbox.directory.mkdir(mode=0o700)
             self.inbox = cleanup.enter_context(contextlib.closing(Inbox(directory)))
+            permit = replace(
+                permit,
+                directory=directory,
+                paths=(*permit.paths, *paths),
+                servers=(*permit.servers, *servers),
+                policy=permit.policy.with_environment(),
+            )
             self.environment = {
-                **entry.environment_for(Permit(directory=directory, paths=paths, servers=servers, policy=policy)),
+                **entry.environment_for(permit),
                 **self.inbox.environment,
                 **cleanup.enter_context(_collecting_coverage(Path(directory, "coverage"))),
                 "HYPOTHESIS_STORAGE_DIRECTORY": os.path.join(directory, "hypothesis"),
