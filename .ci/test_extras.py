@@ -22,7 +22,7 @@ RESOLUTION = os.environ.get("RESOLUTION", "highest")  # UV_RESOLUTION would appl
 
 # The oldest releases that the manual names.
 DJANGO = ["django>=5.2.8", "pytest-django>=4.5.2"]
-FLASK_AND_FASTAPI = ["fastapi>=0.100", "flask>=2.3.3", "httpx>=0.24", "werkzeug>=2.3.7"]
+FLASK_AND_FASTAPI = ["fastapi>=0.100", "flask>=2.3.3", "httpx>=0.27", "werkzeug>=2.3.7"]
 
 # Each of these programs has a race.
 FILE_CHECK = """
@@ -239,7 +239,7 @@ def test_web_with_django(install):
 
 
 def test_web_with_flask_and_fastapi(install):
-    endpoints = install("web", *FLASK_AND_FASTAPI, "sqlalchemy>=2.0.22").harmful_endpoints("sqlalchemy_bank", "-n2")
+    endpoints = install("web", *FLASK_AND_FASTAPI, "sqlalchemy>=2.0.41").harmful_endpoints("sqlalchemy_bank", "-n2")
     assert endpoints == {"POST /flask/wrong", "POST /fastapi/wrong"}
 
 
