@@ -86,6 +86,7 @@ def show_all(scratch: str) -> None:
     from fencepost.web.adapters.orms.base import Address
     from fencepost.web.adapters.orms.sqlalchemy import SqlAlchemyRedirection
     from fencepost.web.data.recordings import OrmName
+    from fencepost.web.plugin.base_revision.contacts import ContactRecorder
     from fencepost.web.recording.recorder import Recorder
     from fencepost.web.replay.messages import ReplaySetup
     from fencepost.web.replay.server import ForkServer
@@ -101,6 +102,8 @@ def show_all(scratch: str) -> None:
         show("the sandbox of a race")
     with noting_side_channels(actor_count=2):
         show("the side channels of a race")
+    with ContactRecorder(None).watching():
+        show("the recorder of contacts, with --fencepost-changed")
     recorder = Recorder()
     with recorder.installed():
         show("the recorder, in the test process")
