@@ -78,6 +78,14 @@ def test_a_new_test_may_expose_an_old_race_but_a_new_view_may_not_copy_it(kitche
     assert (copied.exit_status, ages(copied)) == (1, {("serve", False)})
     assert "HEAD could not show whether it has this error" in copied.output
 
+    kitchen.edit([("kitchen.py", "def serve", "def serve_again")])
+    kitchen.edit([("test_kitchen.py", "def test_second_helping", "def skipped_helping")])
+    kitchen.edit([("test_kitchen.py", '"/pots/1/order"', '"/pots/1/again"')])
+    added = kitchen.run(CHANGED, ALONE, "-k", "order")
+    assert (added.exit_status, ages(added)) == (1, {("serve_again", False)})
+    assert "it has no POST /pots/<int:key>/again" in " ".join(added.output.split())
+    assert "to see which errors are old" not in added.output
+
 
 def test_an_application_within_a_module_of_tests_is_not_taken_to_the_base(kitchen):
     application = (kitchen.directory / "kitchen.py").read_text()

@@ -152,6 +152,7 @@ def test_which_edits_concern_the_tables(edit, old, new, may_change_schema, alter
     ("name", "new"),
     [
         ("schema.sql", "CREATE TABLE member (name)"),
+        ("db/migrations/2.xml", "<dropUniqueConstraint/>"),
         ("alembic/versions/2.py", "from alembic import op\nrevision = '2'\ndef upgrade():\n    op.drop_index('name')"),
     ],
 )

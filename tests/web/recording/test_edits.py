@@ -12,7 +12,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.web.data.results import Results
 from fencepost.web.recording.edits.definitions import definitions_in, differing, parse
 from fencepost.web.recording.edits.git import working_tree
-from fencepost.web.recording.edits.impact import impact_of
+from fencepost.web.recording.edits.impact import Impact, impact_of
 from fencepost.web.recording.edits.modules import Modules
 from fencepost.web.recording.edits.watch import Watch
 from fencepost.web.recording.traces import RequestTrace
@@ -652,3 +652,17 @@ def test_an_edit_reaches_a_test_through_a_lost_race_or_a_shared_fixture(project)
     shop.edit([("shop/views.py", "410", "400"), ("shop/views.py", "'12'", "'13'")])
     outcome = shop.run("--fencepost-changed=HEAD")
     assert outcome.examined == {"POST /wrong/sign_up", "POST /wrong/tag", "POST /right/subscribe"}
+
+
+@pytest.mark.parametrize(("function", "is_changed"), [("debit", True), ("rename", False)])
+def test_a_tested_function_counts_as_changed_if_its_caller_may_have_lost_a_lock(
+    tmp_path, request, function, is_changed
+):
+    watch = Watch(tmp_path, Impact(callees={"debit": "views.py::pay"}))
+    trace = RequestTrace()
+    trace.discovered = SimpleNamespace(name=function)
+    with watch.following(trace):
+        pass
+    results = Results()
+    watch.end_test(request.node, "test", results)
+    assert bool(results.edits.changed_endpoints) == is_changed

@@ -90,7 +90,6 @@ class Examination:
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
         recording = replayer.recording
-        delivery = self._options.declarations.delivery_of(recording)
         explores = partial(self._options.explores, recording.endpoint)
         has_races = explores(Scenario.DOUBLE_SUBMIT, Scenario.RIVAL)  # the rivals depend on what a double submit shows
         race = None
@@ -98,15 +97,10 @@ class Examination:
             self._note_shortcomings(part, once)
             self.footprint = footprint_of(once)
             self._note_conduct(testbed, [part, part], Scenario.DOUBLE_SUBMIT)
-            if self._options.focus is not None and not explores():
-                pass  # the base revision needs only its footprint, and its writes
-            elif delivery.may_overlap:
-                race = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-                if has_races:
-                    self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
-            else:
-                result.skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
-                self._calibrate(testbed, part, once)
+            if self._options.focus is None or explores():  # otherwise its footprint and its writes are enough
+                race = self._prepare_double_submit(testbed, part, once)
+            if race and has_races:
+                self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
         result.examined_requests += 1
         result.examined_tests.add(one_line(recording.test))
         result.examined_writes |= recording.writes
@@ -194,6 +188,15 @@ class Examination:
             self._add_obstacle(part, omission)
         if wrong_types := wrong_types_of(once, self._copy):
             self._add_obstacle(part, wrong_types)
+
+    def _prepare_double_submit(self, testbed: Testbed, part: ActorPart, once: RequestRun) -> RequestRace | None:
+        """Run the serial orders. Return None if the request never overlaps with itself."""
+        delivery = self._options.declarations.delivery_of(part.replayer.recording)
+        if delivery.may_overlap:
+            return self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+        self._result_of(part).skips.add(Skip(Competition.OVERLAP, delivery.overlap_rule))
+        self._calibrate(testbed, part, once)
+        return None
 
     def _calibrate(self, testbed: Testbed, part: ActorPart, once: RequestRun) -> None:
         """Learn what a race would have learned from its serial orders."""

@@ -118,7 +118,7 @@ class Question:
     tests: frozenset[str]
     """Its own tests, and those of the callers that may protect its function."""
     topics: frozenset[Topic]
-    """Its own scenario, and those in which such a caller has done the same harm, and so has shown that it does not."""
+    """Its own scenario, and those in which such a caller has done the same harm. That rules out the protection."""
     places: frozenset[str]
     """The functions in which the pull request has errors at the same endpoints."""
     is_in_changed_code: bool
@@ -152,11 +152,9 @@ class Question:
         )
 
     def answer_without_run(self) -> Answer | None:
-        if self.is_unchanged_write_back:
-            return Answer(
-                Age.OLD, f"{listed(self.harm.guilty)} has not changed, and saves columns that it does not set"
-            )
-        return None
+        if not self.is_unchanged_write_back:
+            return None
+        return Answer(Age.OLD, f"{listed(self.harm.guilty)} has not changed, and saves columns that it does not set")
 
     def answer(self, survey: Survey) -> Answer:
         harm = self.harm

@@ -107,7 +107,7 @@ class _Inquiry:
             if answer := question.answer_without_run():
                 self.answers[question.harm] = answer
         questions = [each for each in self._questions if each.harm not in self.answers]
-        with_old_tests = [each for each in questions if not any(map(self._is_added, each.harm.tests))]
+        with_old_tests = [each for each in questions if self._may_take_old_tests(each)]
         with_new_tests = [each for each in questions if self._may_take_new_tests(each)]
         for question in questions:
             if question not in with_old_tests and question not in with_new_tests:
@@ -140,6 +140,15 @@ class _Inquiry:
 
     # Tests
 
+    def _may_take_old_tests(self, question: Question) -> bool:
+        """Return whether the base's own tests may make the requests of an error.
+
+        If a test is unchanged, they do even if the handler is new: it may have been renamed.
+        """
+        if any(map(self._is_added, question.harm.tests)):
+            return False
+        return not (question.new_endpoints and self._has_edited_test(question))
+
     def _may_take_new_tests(self, question: Question) -> bool:
         """Return whether it is safe and may be of use to run the tests of an error as they are now."""
         if question.new_endpoints:
@@ -150,6 +159,9 @@ class _Inquiry:
         modules = {self._file_of(test) for test in question.harm.tests}.intersection(changed)
         if any(self._tree.root / module in question.files for module in modules):
             return False  # the application is in there
+        return self._has_edited_test(question)
+
+    def _has_edited_test(self, question: Question) -> bool:
         return any(old != new for old, new in map(self._sources_of, question.harm.tests))
 
     def _is_added(self, test: str) -> bool:
@@ -228,7 +240,8 @@ class _Inquiry:
             sandbox.inbox.receive()
             if sandbox.refusal:  # the code may have gone on without a lock, for example
                 refusal = str(sandbox.refusal).replace(f"{checkout.root}/", "")
-                return Survey(problem=f"its tests go beyond what this run has reached ({refusal})")
+                cause = "perhaps for lack of uncommitted settings"
+                return Survey(problem=f"its tests go beyond what this run has reached, {cause} ({refusal})")
         *_, last_line = ["no output", *log.read_text(errors="replace").strip().splitlines()]
         return errand.survey() or Survey(problem=f"its tests do not start ({one_line(last_line.strip())})")
 

@@ -21,11 +21,11 @@ _DIFF = ("-c", "diff.autoRefreshIndex=true", "diff", "--raw", "-z", "--no-rename
 """The untracked files of a submodule do not count, since a test run leaves some there."""
 _VARIABLES_OF_HOOKS = ("GIT_DIR", "GIT_COMMON_DIR", "GIT_INDEX_FILE")
 _VARIABLES_OF_REPOSITORY = (*_VARIABLES_OF_HOOKS, "GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX")
-_PLAIN_INDEX = (
+_PLAIN_GIT = (
     *("-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false", "-c", "core.fsmonitor=false"),
     *("-c", f"core.hooksPath={os.devnull}"),
 )
-"""With these, Git writes an index as one whole file, and tells neither a daemon nor a hook."""
+"""With these options, Git writes an index as one whole file, and calls neither a daemon nor a hook."""
 
 
 class Mode(StrEnum):
@@ -83,22 +83,21 @@ class WorkingTree:
         It borrows the user's objects, and has the tags, since a project may ask Git for its version. ``git worktree``
         would write to the user's repository, and ``git clone`` would leave a fetched commit of a shallow one behind.
         """
-        object_format, common = _lines(
-            _git(self.root, "rev-parse", "--show-object-format", "--path-format=absolute", "--git-common-dir")
-        )
+        object_format, common = _lines(_git(self.root, "rev-parse", "--show-object-format", "--git-common-dir"))
+        original = self.root / common
         directory.mkdir(parents=True)
-        own = partial(_git, directory, environment=without_repository(os.environ))
+        own = partial(_git, directory, *_PLAIN_GIT, environment=without_repository(os.environ))
         own("init", "--template=", f"--object-format={object_format}")
-        Path(directory, ".git/objects/info/alternates").write_bytes(os.fsencode(f"{common}/objects\n"))
+        Path(directory, ".git/objects/info/alternates").write_bytes(os.fsencode(f"{original}/objects\n"))
         with contextlib.suppress(FileNotFoundError):
-            shutil.copy(Path(common, "shallow"), directory / ".git")
-        tags = _git(self.root, "for-each-ref", "--format=%(objectname) %(refname)", "refs/tags")
-        Path(directory, ".git/packed-refs").write_bytes(tags)
-        Path(directory, ".git/HEAD").write_text(f"{self.commit}\n")
+            shutil.copy(original / "shallow", directory / ".git")
+        tags = _git(self.root, "for-each-ref", "--format=create %(refname) %(objectname)", "refs/tags")
+        own("update-ref", "--stdin", stdin=tags)
+        own("update-ref", "--no-deref", "HEAD", self.commit)
 
         # These two run in the user's repository, for its filters, but with the index of the new one.
         environment = _environment(self.root) | {"GIT_INDEX_FILE": f"{directory}/.git/index"}
-        users = partial(_git, self.root, *_PLAIN_INDEX, environment=environment)
+        users = partial(_git, self.root, *_PLAIN_GIT, environment=environment)
         users("read-tree", "--no-recurse-submodules", self.commit)
         names = b"".join(os.fsencode(file) + b"\0" for file in files)
         users("checkout-index", f"--prefix={directory}/", "-z", "--stdin", stdin=names)

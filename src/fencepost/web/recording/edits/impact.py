@@ -26,6 +26,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from fencepost.web.data.project import is_migration_file
 from fencepost.web.recording.edits import conventions, files
 from fencepost.web.recording.edits.callees import callees_of
 from fencepost.web.recording.edits.definitions import (
@@ -180,7 +181,8 @@ class _Analysis:
             return [_Step(definition, definition)]
         old = self._tree.read_old(file)
         new = self._tree.read(file)
-        if not file.endswith(".py") and files.may_define_schema((old + new).decode(errors="replace")):
+        is_other_language = not file.endswith(".py")
+        if is_other_language and (is_migration_file(file) or files.may_define_schema((old + new).decode("latin-1"))):
             self._note_schema_edit(file)
         if files.is_set_up(file):
             if files.set_up_in(file, old) == files.set_up_in(file, new):

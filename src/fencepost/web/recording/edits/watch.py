@@ -178,10 +178,11 @@ class Watch:
         for trace in marks:
             found = [mark.edit for mark in marks[trace]]
             found += [tables[table] for table in sorted(trace.used_tables & tables.keys())]
-            if (found and self._impact.alters_models) or not all(mark.only_uses_data for mark in marks[trace]):
+            edit_of_caller = self._edit_of_caller(trace)
+            runs_changed_code = not all(mark.only_uses_data for mark in marks[trace])
+            if runs_changed_code or edit_of_caller or (found and self._impact.alters_models):
                 edits.changed_endpoints.add(str(trace.ended_as))
-            if trace.discovered and not trace.is_arrangement:
-                found.append(self._impact.callees.get(trace.discovered.name.replace("<locals>.", ""), ""))
+            found.append(edit_of_caller)
             # A new test mostly prepares its rows as an earlier one has. A full run would not examine that again.
             arrangement = (trace.ended_as, trace.path) if trace.is_arrangement else None
             if edit := next(filter(None, found), "" if arrangement in self._arrangements else edit_of_test):
@@ -252,6 +253,12 @@ class Watch:
         """Return the edit that affects each table, by its name in lower case."""
         of_models = {table.lower(): edit for model, edit in self._models.items() for table in _tables_of(model)}
         return of_models | self._impact.tables
+
+    def _edit_of_caller(self, trace: RequestTrace) -> str:
+        """Return an edit to code that may call a tested function, and may have held its lock, or an empty string."""
+        if not trace.discovered or trace.is_arrangement:
+            return ""
+        return self._impact.callees.get(trace.discovered.name.replace("<locals>.", ""), "")
 
     def _edit_of_test(self, item: pytest.Item) -> str:
         """Return an edit that affects the source of a test or one of its fixtures, or an empty string."""
