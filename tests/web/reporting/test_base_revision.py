@@ -163,8 +163,10 @@ def test_a_write_back_of_unchanged_code_is_old_without_a_run(changes, edits, is_
 )
 def test_the_base_explores_only_the_scenario_of_an_error(error, explored):
     options = Options(focus=Question.about(error, results_of(error), Path.cwd()).topics)
-    assert {scenario for scenario in Scenario if options.explores("POST /buy", scenario)} == explored
-    assert not options.explores("POST /sell")
+    request = SimpleNamespace(endpoint="POST /buy", test=TEST)
+    assert {scenario for scenario in Scenario if options.explores(request, scenario)} == explored
+    assert not options.explores(SimpleNamespace(endpoint="POST /sell", test=TEST))
+    assert not options.explores(SimpleNamespace(endpoint="POST /buy", test=OTHER_TEST))
 
 
 def test_the_base_races_the_requests_of_the_same_tests():

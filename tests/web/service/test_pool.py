@@ -62,3 +62,9 @@ def test_a_pair_that_is_ruled_out_does_not_take_the_place_of_another_with_its_en
     for member in (*partners, first, second):
         assert not list(pool.add(member))
     assert list(pool.drain()) == [(second, partners[0])]
+
+
+def test_a_pair_in_focus_is_chosen_however_many_requests_of_its_kind_lie_between():
+    partners = [partner("worth", "90"), *texts(MAX_MEMBERS + 10)]
+    pool = Pool(100, lambda recordings: {each.endpoint for each in recordings} == {"edited", "text0"})
+    assert chosen_by(pool, [*partners, saver(partners)]) == [("edited", "text0")]

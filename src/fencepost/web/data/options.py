@@ -124,8 +124,8 @@ class Topic(NamedTuple):
 
     endpoints: Pair
     scenario: Scenario
-    tests: frozenset[str] = frozenset()
-    """For ``Scenario.PAIR``, the tests of the two requests. Those of other tests may have other rows and payloads."""
+    tests: frozenset[str]
+    """The tests of the requests. Those of other tests may have other rows and payloads."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -155,13 +155,14 @@ class Options:
     focus: Collection[Topic] | None = None
     """The only topics to explore, if the run is that of the base revision. It then needs no advice, either."""
 
-    def explores(self, endpoint: str, *scenarios: Scenario) -> bool:
+    def explores(self, request: RecordedUnit, *scenarios: Scenario) -> bool:
         """Return whether this run is to explore any of these scenarios of one request, or by default any at all."""
-        topics = (Topic((endpoint,), each) for each in scenarios or Scenario)
-        return self.shard.owns(endpoint) and (self.focus is None or any(each in self.focus for each in topics))
+        tests = frozenset([one_line(request.test)])
+        topics = [Topic((request.endpoint,), each, tests) for each in scenarios or set(Scenario) - {Scenario.PAIR}]
+        return self.shard.owns(request.endpoint) and (self.focus is None or any(each in self.focus for each in topics))
 
     def is_in_focus(self, requests: Sequence[RecordedUnit]) -> bool:
-        """Return whether this is a pair of the focus, or a request of such a pair. Without a focus, all are."""
+        """Return whether this pair is a topic, or this one request is part of a topic. Without a focus, all are."""
         if self.focus is None:
             return True
         endpoints = {each.endpoint for each in requests}

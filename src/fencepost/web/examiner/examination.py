@@ -90,7 +90,7 @@ class Examination:
         participants = Participants([part, part], replayer)
         result = self._result_of(part)
         recording = replayer.recording
-        explores = partial(self._options.explores, recording.endpoint)
+        explores = partial(self._options.explores, recording)
         has_races = explores(Scenario.DOUBLE_SUBMIT, Scenario.RIVAL)  # the rivals depend on what a double submit shows
         race = None
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):

@@ -49,7 +49,7 @@ class Candidate:
     has_caller: bool = False
     """Whether it is a discovered function, and earlier requests of this process have made all of its writes."""
     is_irreplaceable: bool = False
-    """Whether it must join the pool itself, since the base revision is asked about a pair with it."""
+    """Whether no other request may stand in for it, since the base revision is asked about this one."""
     followers: list[Follower] = field(default_factory=list)
 
     @property

@@ -140,6 +140,7 @@ class Question:
         tests_of_callers = [test for each in callers.values() for test in each.examined_tests or each.writing_tests]
         of_callers = [each for each in results.findings if callers.keys() >= set(each.endpoints)]
         alike = [each for each in of_callers if not each.affects.isdisjoint(finding.affects)]
+        tests_of_callers += [test for each in alike for test in each.tests]
         return cls(
             harm=harm,
             tests=harm.tests.union(map(one_line, tests_of_callers)),
@@ -195,11 +196,8 @@ class Question:
 
 
 def _topic_of(finding: Finding) -> Topic:
-    endpoints = pair_of(*finding.endpoints)
-    if finding.scenario is Scenario.PAIR:
-        tests = frozenset(one_line(test) for test in (finding.test, finding.other_test) if test)
-        return Topic(endpoints, Scenario.PAIR, tests)
-    return Topic(endpoints, Scenario.RIVAL if finding.contention else finding.scenario)
+    tests = frozenset(one_line(test) for test in (finding.test, finding.other_test) if test)
+    return Topic(pair_of(*finding.endpoints), Scenario.RIVAL if finding.contention else finding.scenario, tests)
 
 
 def _callers_of(finding: Finding, results: Results) -> dict[str, EndpointResult]:

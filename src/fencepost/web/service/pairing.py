@@ -37,7 +37,7 @@ class PairPlanner:
     """The pool, and the line in front of it."""
 
     def __init__(self, backlog: Backlog, options: Options) -> None:
-        self.pool = Pool(options.max_pairs, options.is_in_focus)
+        self.pool = Pool(options.max_pairs, None if options.focus is None else options.is_in_focus)
         self._backlog = backlog
         self._options = options
         self._line: deque[_Newcomer | Pair] = deque()

@@ -122,10 +122,14 @@ Choice = tuple[Member, Member]
 class Pool:
     """A sliding window over the requests, from which pairs are chosen."""
 
-    def __init__(self, limit: int | None, may_pair: Callable[[Sequence[RecordedUnit]], bool] = lambda _: True) -> None:
-        """Create an empty pool. ``limit`` replaces the default budget."""
+    def __init__(self, limit: int | None, is_in_focus: Callable[[Sequence[RecordedUnit]], bool] | None = None) -> None:
+        """Create an empty pool. ``limit`` replaces the default budget.
+
+        With ``is_in_focus``, only those pairs are chosen. Each member is then needed, so all share one room.
+        """
         self._limit = limit
-        self._may_pair = may_pair
+        self._may_pair = is_in_focus or (lambda _: True)
+        self._room_for = (lambda _: _Room("all", POOL_SIZE)) if is_in_focus else _room_for
         self._members: dict[Member, _Entry] = {}
         self._entries: list[_Entry] = []
         """All requests so far."""
@@ -199,8 +203,8 @@ class Pool:
         self._members[member] = entry
         if not member.is_other_payload:
             self._requests += 1
-        alike = [each for each in self._members if _room_for(each) == _room_for(member)]
-        if len(alike) > _room_for(member).size:
+        alike = [each for each in self._members if self._room_for(each) == self._room_for(member)]
+        if len(alike) > self._room_for(member).size:
             leaving = _least_needed(alike)
             yield from self._take([(choice, conflict) for choice, conflict in self._best() if leaving in choice])
             self._remove(leaving)
