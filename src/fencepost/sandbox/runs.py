@@ -58,8 +58,7 @@ class RunSandbox(Sandbox):
         self.listeners = listeners
         self.vouches_for: Callable[[Endpoint], bool] = lambda _: False
         """Is asked first about each connection, and may raise. The guard of databases replaces it."""
-        self.is_superseded = False
-        """Whether this process has a stricter sandbox of its own, which is to report what it stops."""
+        self._is_superseded = False
         self._root_pid = root_pid
         self._confinement = confinement
         own_prefixes = (*(f"{path}/" for path in (permit.directory, *permit.paths)), *_SCRATCH)
@@ -81,7 +80,11 @@ class RunSandbox(Sandbox):
             yield
 
     def applies(self) -> bool:
-        return not self.is_superseded
+        return not self._is_superseded
+
+    def give_way(self) -> None:
+        """Check nothing more in this process. It gets a stricter sandbox, which is to report what it stops."""
+        self._is_superseded = True
 
     def handlers(self) -> Handlers:
         return {**super().handlers(), "socket.getaddrinfo": self._on_lookup}

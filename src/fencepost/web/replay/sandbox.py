@@ -38,7 +38,7 @@ class ReplaySandbox(Sandbox):
     def __init__(self, address: Address, scratch: str, link: ExaminerLink) -> None:
         super().__init__(Permit(directory=scratch), lambda breach: link.block(breach.action))
         if inherited_permit():  # the tests of the base revision are in a sandbox themselves
-            entry.enter().is_superseded = True
+            entry.enter().give_way()
         self.allows_forks = False
         self._address = address
         self._block = link.block
