@@ -25,7 +25,7 @@ class Berth(models.Model):
     wants_news = models.BooleanField(default=True)
 """
 VIEWS = """
-from django.db import transaction
+from django.db import connection, transaction
 from django.http import HttpResponse
 from django.urls import path
 from marina.models import Berth, Pier
@@ -60,6 +60,10 @@ LOCKS_THE_PARENT = f"""
     Pier.objects.select_for_update().get(){SAVES_EACH_ROW}"""
 LOCKS_BY_A_WRITE = f"""
     Pier.objects.update(id=1){SAVES_EACH_ROW}"""
+SHARES_A_LOCK = f"""
+    if connection.vendor == "postgresql":
+        connection.cursor().execute("SELECT id FROM marina_pier FOR SHARE"){SAVES_EACH_ROW}"""
+SHARES_AN_ADVISORY_LOCK = SHARES_A_LOCK.replace("id FROM marina_pier FOR SHARE", "pg_advisory_xact_lock_shared(1)")
 COMPARES_A_VERSION = """
     while True:
         berth = Berth.objects.get(pk=1)
@@ -102,7 +106,9 @@ def test_the_old_bug_is_shown_but_does_not_fail_the_run(tmp_path, models):
 
 
 @pytest.mark.parametrize(
-    "body", [LOCKS_THE_PARENT, LOCKS_BY_A_WRITE, COMPARES_A_VERSION], ids=["lock", "write", "version"]
+    "body",
+    [LOCKS_THE_PARENT, LOCKS_BY_A_WRITE, SHARES_A_LOCK, SHARES_AN_ADVISORY_LOCK, COMPARES_A_VERSION],
+    ids=["lock", "write", "shared", "shared advisory", "version"],
 )
 def test_a_new_view_that_ignores_the_protection_of_old_code_fails(tmp_path, body):
     assert pull_request(tmp_path, body, body) == (1, {False})

@@ -7,8 +7,9 @@ For example::
     berth.save()  # also writes the `wants_news` that it has read
 
 That is a bug of this request whatever the other one is, unless this one is protected, and the other one ignores the
-protection. A protection may be a lock on another row, a lock in Redis or a version column, under any name. All of them
-also keep out a second call of the same request. So a run in which two such calls overlap proves that there is none.
+protection. A lock on another row, a lock in Redis and a version column all keep out a second call of the same request,
+under any name. So a run in which two such calls overlap rules them out. A shared lock lets the second call in, so the
+request must not ask the database for any lock, either. A shared lock outside of the database goes unnoticed.
 """
 
 import ast
@@ -35,7 +36,7 @@ def written_back(race: HarmfulRace, window: ReadWindow) -> list[Change]:
 def is_unprotected_write_back(race: HarmfulRace, window: ReadWindow) -> bool:
     """This takes a run if the race is a write-back."""
     tables = {change.table for change in written_back(race, window)}
-    if not tables:
+    if not tables or any(map(_asks_for_lock, window.alone.statements)):
         return False
     part = race.baseline.parts[window.actor]
     testbed = window.alone.testbed
@@ -45,6 +46,12 @@ def is_unprotected_write_back(race: HarmfulRace, window: ReadWindow) -> bool:
         run = testbed.run(part, part, schedule=second_after_read)
         overlaps = [_have_overlapped(run, window.alone, table) for table in tables]
     return bool(overlaps) and all(overlaps)
+
+
+def _asks_for_lock(statement: Statement) -> bool:
+    """Return whether a statement takes a lock on purpose. Any write also locks its rows and their parents."""
+    effects = statement.effects
+    return bool(effects.advisory_locks or (not effects.writes and (effects.locks or effects.shared_locks)))
 
 
 def _only_saves(alone: RequestRun, lost: Change) -> bool:
