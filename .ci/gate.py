@@ -24,11 +24,12 @@ sys.path.insert(0, str(Path(__file__).parents[1]))  # the harness is not install
 from chaos.targets import PROJECT_ROOT, Target, selected_targets
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, printable
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.options import GateOptions
 from fencepost.cli.parser import parse_command_line
 from fencepost.gate.report import verdict_json
 from fencepost.gate.report.files import claim_results_directory
-from fencepost.gate.results import Verdict, random_seed
+from fencepost.gate.results import random_seed
 from fencepost.gate.target.source import Source
 from fencepost.storage.registry import FILES
 from stateful_tests import __main__ as harness

@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from fencepost.gate.results import Verdict
+from fencepost.base.verdicts import Verdict
 
 
 def error_message(process: subprocess.CompletedProcess[str]) -> str:

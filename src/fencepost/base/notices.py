@@ -27,9 +27,10 @@ class Topic(StrEnum):
 
     REFUSED = "refused"
     """The sandbox or the guard has refused something, so the run must stop."""
-    WARNING = "warning"
-    UNCHECKED = "unchecked"
-    """A warning that limits what the verdict means, so the report shows it next to the verdict."""
+    ADVICE = "warning"
+    """A hint, or a limit of the method. It leaves the verdict as it is."""
+    GAP = "not checked"
+    """Something that the run has not checked, which rules out ``valid``; see ``Weight.GAP``."""
     UNSEEN_DRIVER = "unseen driver"
     """The text is the name of a driver whose statements Fencepost cannot intercept."""
     INTERNAL_ERROR = "internal error"
@@ -49,7 +50,7 @@ class Notice:
     @property
     def is_for_user(self) -> bool:
         """Whether to show the notice as it is. Notices on other topics reach the user as part of a result."""
-        return self.topic in (Topic.WARNING, Topic.UNCHECKED, Topic.INTERNAL_ERROR)
+        return self.topic in (Topic.ADVICE, Topic.GAP, Topic.INTERNAL_ERROR)
 
 
 _INHERITED_PATH = os.environ.get(VARIABLE)  # read on import, before the code under test can clear the environment

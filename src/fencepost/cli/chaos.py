@@ -10,6 +10,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Notice, Topic
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.batches import Batch, BatchPool, BatchReport, cluster_pool, local_pool
 from fencepost.cli.options import ChaosOptions
 from fencepost.findings.display import Display
@@ -21,7 +22,7 @@ from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.progress import chaos_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
-from fencepost.gate.results import Check, Result, Status, Verdict, random_seed
+from fencepost.gate.results import Check, Result, Status, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.protocol import TechniqueInfo
 from fencepost.gate.settings import RunSettings
@@ -35,7 +36,7 @@ def run(options: ChaosOptions) -> int:
     log = NoticeLog(options.results)
     techniques = _select_techniques(options, log)
     if options.cluster and options.database:
-        log.add(Notice(Topic.WARNING, messages.DATABASE_NOT_SENT))
+        log.add(Notice(Topic.ADVICE, messages.DATABASE_NOT_SENT))
     claim_results_directory(Path(options.results))
     with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
         return Campaign(options, techniques, pool, log).run().exit_status
@@ -137,7 +138,7 @@ def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, Techn
         applicable = {check.technique for check in runner.checks}
     for name in runner.guarantees.broken if runner.guarantees else ():
         text = f"{options.file}: {name} is broken even without a fault, which is excused here; run `fencepost gate`"
-        log.add(Notice(Topic.UNCHECKED, text))
+        log.add(Notice(Topic.GAP, text))
     available = sorted(name for name in applicable if runner.techniques[name].in_chaos)
     if not available:
         raise ConfigError(f"{options.file}: no technique of `fencepost chaos` applies to this file")

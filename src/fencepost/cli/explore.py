@@ -9,11 +9,12 @@ from fencepost.base.callers import raising_line_if_known
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import changed_environment
 from fencepost.base.text import one_line
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.options import ExploreOptions
 from fencepost.cli.sandboxed import call_in_sandbox
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import explore
-from fencepost.gate.results import Check, Result, Status, Variants, Verdict
+from fencepost.gate.results import Check, Result, Status, Variants
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.runner.loading import loaded_target
 from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant

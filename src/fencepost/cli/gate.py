@@ -9,6 +9,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import changed_environment
 from fencepost.base.text import redact
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.options import GateOptions
 from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
@@ -17,7 +18,7 @@ from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.files import JUNIT_FILE_NAME, claim_results_directory
 from fencepost.gate.report.outcomes import path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
-from fencepost.gate.results import Verdict, random_seed
+from fencepost.gate.results import random_seed
 from fencepost.gate.settings import RunSettings, database_from_environment
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerKind, parse_option

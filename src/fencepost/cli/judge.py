@@ -8,12 +8,12 @@ from functools import partial
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.options import JudgeOptions
 from fencepost.cli.sandboxed import call_in_sandbox
 from fencepost.gate.histories.calls import calls_by_part
 from fencepost.gate.histories.events import read_events
 from fencepost.gate.report import judge
-from fencepost.gate.results import Verdict
 from fencepost.gate.target.source import import_error, module_at
 from fencepost.model.base import Model
 from fencepost.model.history import Operation

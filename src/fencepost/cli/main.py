@@ -18,10 +18,10 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host import require_supported_platform
 from fencepost.base.notices import Notice
 from fencepost.base.text import indented, one_line, printable_lines
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.config import ProjectConfig
 from fencepost.cli.parser import Command, parse_command_line
 from fencepost.gate.report.log import NoticeLog
-from fencepost.gate.results import Verdict
 
 SIGNAL_EXIT_BASE = 128  # a shell reports death by signal N as the status 128 + N
 

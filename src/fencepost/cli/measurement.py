@@ -88,7 +88,7 @@ def _load(file: Path) -> Target:
     target.require_exact_model()
     if isinstance(target.storage, ServerStorage) and target.storage.is_ours:
         post(
-            Topic.WARNING,
+            Topic.ADVICE,
             f"{file} runs on a temporary {target.storage.kind} server that never syncs to disk;"
             " for realistic timings, set 'database' in [tool.fencepost]",
         )

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.verdicts import Verdict
 from fencepost.cli.gate import run_gate
 from fencepost.cli.options import ReplayOptions
 from fencepost.gate.report import messages
 from fencepost.gate.report.verdict_json import FILE_NAME, read_previous_run
-from fencepost.gate.results import Verdict
 
 
 def run(options: ReplayOptions) -> int:

@@ -195,7 +195,7 @@ class RunSandbox(Sandbox):
         if not self._confinement.covers_programs:
             super().check_program(program)
         post(
-            Topic.WARNING,
+            Topic.ADVICE,
             f"{calling_line()}: the code starts {program}, which runs in the sandbox: the kernel may refuse its writes"
             f" and connections without Fencepost noticing; if it needs any, pass {Resource.PATH.option} or"
             f" {Resource.HOST.option}, and {Resource.PROGRAM.option} {os.path.basename(program)} hides this warning",

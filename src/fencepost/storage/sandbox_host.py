@@ -79,7 +79,7 @@ class SandboxHost:
 
 def hints_at_sandbox(problem: str) -> list[Notice]:
     """Return a warning if the kernel's layer may have caused a problem. It cannot say so itself."""
-    return [Notice(Topic.WARNING, _DENIED_WARNING)] if _DENIED.search(problem) and kernel.landlock_version() else []
+    return [Notice(Topic.ADVICE, _DENIED_WARNING)] if _DENIED.search(problem) and kernel.landlock_version() else []
 
 
 @contextlib.contextmanager

@@ -5,11 +5,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.base.verdicts import Verdict
 from fencepost.findings.diagnostics import Diagnostic, Difference, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.run import Run
-from fencepost.gate.results import Check, Finding, Reproduction, Result, Status, Verdict
+from fencepost.gate.results import Check, Finding, Reproduction, Result, Status
 from fencepost.gate.stats import STEPS, Stats
 
 PROJECT = Path.cwd()

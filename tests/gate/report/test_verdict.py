@@ -5,12 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from fencepost.base.verdicts import Verdict
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report import messages, verdict_json
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
-from fencepost.gate.results import Check, Result, Status, Verdict
+from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from tests.gate.report.samples import run_of
 

@@ -209,7 +209,7 @@ def test_a_warning_of_the_reproducer_reaches_the_user(tmp_path):
         context = RunnerContext(policy=Policy.of(f"{host}:{port}"), on_notice=notices.append)
         with Runner(write_check_file(tmp_path, source), None, context) as runner:
             assert verdict_of(runner.run(REPLAY)) == (Reproduction.CONFIRMED, "")
-    assert [notice.topic for notice in notices if f":{port}" in notice.text] == [Topic.WARNING]
+    assert [notice.topic for notice in notices if f":{port}" in notice.text] == [Topic.ADVICE]
 
 
 def test_the_same_reproducer_runs_once_and_not_at_all_for_another_solution(tmp_path):

@@ -38,8 +38,8 @@ class CheckCoverage:
     """The operations that had a fault injected, or a rival call made, in the middle of a call."""
     explored: list[ExploredRace] = field(default_factory=list)
     """The races whose schedules have been explored, completely or in part."""
-    gap: str = ""
-    """What the technique could not try, if it tried something else."""
+    limit: str = ""
+    """What the method of the technique has left out, if it tried something else."""
 
 
 @dataclass(kw_only=True)
@@ -110,11 +110,11 @@ class CheckContext:
         return self.session.trials < self.budget(TRIALS_PER_CHECK)
 
     def points[ItemT](self, points: Iterable[ItemT], limit: int = MAX_POINTS) -> Iterator[ItemT]:
-        """Yield the points at which a fault can hit. If there are too many, stop early and report that as a gap."""
+        """Yield the points at which a fault can hit. If there are too many, stop early and report that limit."""
         limit = round(limit * max(1, self.effort))
         for number, point in enumerate(points):
             if number == limit:
-                self.coverage.gap = f"only the first {limit:,} points were tried; --effort raises that limit"
+                self.coverage.limit = f"only the first {limit:,} points were tried; --effort raises that limit"
                 return
             yield point
 

@@ -65,7 +65,7 @@ class InterleaveHolders(Technique):
                 try:
                     _Explorer(context, race).explore()
                 except Inconclusive as reason:
-                    context.coverage.gap = str(reason)
+                    context.coverage.limit = str(reason)
 
 
 def _races(target: Target, operation: str) -> Iterator[_Race]:

@@ -13,6 +13,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Notice, Topic
 from fencepost.base.pytest_private import suppress_interrupt_banner
+from fencepost.base.verdicts import Verdict
 from fencepost.findings.accepted import AcceptedGateFinding
 from fencepost.findings.display import Display, Progress
 from fencepost.findings.paths import relative_path
@@ -28,7 +29,7 @@ from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown, unreached_operations
-from fencepost.gate.results import Result, Status, Verdict
+from fencepost.gate.results import Result, Status
 from fencepost.gate.runner import RunnerContext
 
 POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
@@ -206,7 +207,7 @@ class GatePlugin:
     def _record_blind_spots(self, file: TargetFile) -> None:
         outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
         for operation in unreached_operations(outcomes):
-            self._log.add(Notice(Topic.UNCHECKED, messages.unreached_operation(file.label, operation)))
+            self._log.add(Notice(Topic.GAP, messages.unreached_operation(file.label, operation)))
         if reason := explain_blind_spots(outcomes, strict=self._settings.strict):
             item = file.unjudged_item(Result(Status.ERROR, reason))
             item.execute()

@@ -77,7 +77,7 @@ def _report_to_pytest(outcome: CheckOutcome, *, verbose: bool) -> None:
 
 
 def _show_notice(notice: Notice) -> None:
-    if notice.topic is Topic.WARNING:
+    if notice.topic is Topic.ADVICE:
         _warn(one_line(notice.text))
     else:
         messages.print_notice(notice)

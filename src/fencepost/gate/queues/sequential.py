@@ -79,7 +79,7 @@ class Sequential(Technique):
         judge = QueueJudge(replace(self._terms, habits=demonstration.habits), findings.known)
         violation = _breach(context, judge, demonstration.calls)
         if violation is None:
-            post(Topic.UNCHECKED, discrepancy.text)
+            post(Topic.GAP, discrepancy.text)
             return
         guarantee = replace(discrepancy.guarantee, breach=discrepancy.text, remedy=demonstration.remedy)
         guarantee = replace(guarantee, waiver="", is_advice=True)

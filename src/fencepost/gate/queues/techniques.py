@@ -87,4 +87,4 @@ def _run_until_repeated(context: CheckContext, run: Callable[[CheckContext], Non
         context.current_session = None
         context.coverage = CheckCoverage()
         run(context)
-        context.coverage.gap = f"a trial has broken {violation.guarantee.name}, but not when it was repeated"
+        context.coverage.limit = f"a trial has broken {violation.guarantee.name}, but not when it was repeated"

@@ -4,8 +4,8 @@ import math
 from collections.abc import Hashable, Iterator, Sequence
 
 from fencepost.base.text import counted, one_line
+from fencepost.base.verdicts import Verdict
 from fencepost.gate.histories.events import Events
-from fencepost.gate.results import Verdict
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.registers import FAILED
 

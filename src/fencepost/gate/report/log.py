@@ -34,7 +34,7 @@ class NoticeLog:
             self._seen.add(notice)
             if notice.topic is Topic.INTERNAL_ERROR:
                 self._add_internal_error(notice.text)
-            elif notice.topic is Topic.UNCHECKED:
+            elif notice.topic is Topic.GAP:
                 self.unchecked.append(one_line(notice.text))
                 self.warnings.append(one_line(notice.text))
             else:

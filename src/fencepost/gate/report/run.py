@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
+from fencepost.base.verdicts import Verdict
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
@@ -13,7 +14,7 @@ from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files, standalone_files
 from fencepost.gate.report.table import Row, tabulate
-from fencepost.gate.results import Check, Verdict
+from fencepost.gate.results import Check
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,9 +6,10 @@ from dataclasses import dataclass, field
 from itertools import combinations_with_replacement
 
 from fencepost.base.text import counted, listed
+from fencepost.base.verdicts import Verdict
 from fencepost.gate.explored import ExploredGroup, ExploredRace, Workload, by_workload, is_pair
 from fencepost.gate.report.outcomes import CheckOutcome
-from fencepost.gate.results import Check, Status, Verdict
+from fencepost.gate.results import Check, Status
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
 
 STATUS_LABELS = {

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 
 from rich.text import Text
 
+from fencepost.base.verdicts import Verdict
 from fencepost.findings import styles
 from fencepost.findings.accepted import FILE_NAME
 from fencepost.findings.display import Display
@@ -19,7 +20,7 @@ from fencepost.gate.report.outcomes import UNJUDGED
 from fencepost.gate.report.presentation import group_lines
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
-from fencepost.gate.results import Status, Verdict
+from fencepost.gate.results import Status
 
 _STATUS_STYLES = {
     Status.PASSED: styles.GOOD,

@@ -8,9 +8,10 @@ record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
 
 from collections.abc import Sequence
 
+from fencepost.base.verdicts import Verdict
 from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import CheckOutcome
-from fencepost.gate.results import Result, Status, Verdict
+from fencepost.gate.results import Result, Status
 from fencepost.gate.stats import SCENARIOS
 
 _VERDICTS = {

@@ -140,9 +140,9 @@ class CallSuite(Suite):
             self._complete_model(self._explore_instead(recovering))
             return
         for warning in random_order_warnings(self._target, model.baseline.random_orders):
-            post(Topic.UNCHECKED, warning)
+            post(Topic.GAP, warning)
         for warning in unobserved_data_warnings(self._target, model):
-            post(Topic.UNCHECKED, warning)
+            post(Topic.GAP, warning)
 
     def _allow_for_random_orders(self, model: InferredModel) -> InferredModel:
         """Return the model, or a new one if the order of some lists must not count."""
@@ -185,7 +185,7 @@ class CallSuite(Suite):
             self._target = replace(self._target, model=model)
             self._explorations = {(): Exploration(self._target)}
             for warning in reduced_coverage_warnings(self._target, model):
-                post(Topic.UNCHECKED, warning)
+                post(Topic.GAP, warning)
 
     # Variants of the model
 

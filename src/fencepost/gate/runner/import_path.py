@@ -39,7 +39,7 @@ def report_hidden_modules(source: Source) -> None:
             )
             if directory in (source.path.parent, Path.cwd()):
                 raise ConfigError(message)
-            post(Topic.UNCHECKED, message)
+            post(Topic.GAP, message)
 
 
 def _hidden_modules(directory: Path) -> Iterator[Path]:

@@ -31,7 +31,7 @@ class QueueSuite(CallSuite):
     def _choose_techniques(self) -> list[Technique]:
         self._survey = Survey.decode(self._settings.survey) if self._settings.survey else self._survey_all_values()
         for warning in warnings_of(self._survey):
-            post(Topic.UNCHECKED, f"{location_of(self._target.module, 'MODEL')}: {warning}")
+            post(Topic.GAP, f"{location_of(self._target.module, 'MODEL')}: {warning}")
 
         self._by_value: dict[str, tuple[QueueExploration, list[Technique]]] = {}
         for other in self._survey.others:

@@ -101,7 +101,7 @@ class WorkerSuite(Suite):
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
         if self._baseline.unread_files:
-            post(Topic.UNCHECKED, messages.unread_files(target.path, self._baseline.unread_files))
+            post(Topic.GAP, messages.unread_files(target.path, self._baseline.unread_files))
         # Learning these takes seconds, so that waits for the first need.
         self._retries: Retries | Result | None = None
         self._knows_results = False
@@ -205,10 +205,10 @@ class WorkerSuite(Suite):
     def _name_missing_results(self, check: Check) -> None:
         results = self._baseline.traits.results
         if check.technique == WorkerEvent.HELD_UP and not results.success:
-            post(Topic.UNCHECKED, messages.no_result(self._target.path))
+            post(Topic.GAP, messages.no_result(self._target.path))
         gives_up = isinstance(self._retries, Retries) and self._retries.gives_up
         if check.part == checks.FAILED_JOB and gives_up and not results.failure_fields:
-            post(Topic.UNCHECKED, messages.no_dead_letter(self._target.path))
+            post(Topic.GAP, messages.no_dead_letter(self._target.path))
 
     def _check_failing_job(self, check: Check) -> Result | _Failure:
         retries = self._learn_retries(check)

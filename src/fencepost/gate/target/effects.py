@@ -56,7 +56,7 @@ class EffectStubs:
             return
         self._is_abandoned[self._positions[name]] = 1
         remedy = f"to accept that, list it in EFFECTS as fencepost.unchecked({name})"
-        post(Topic.UNCHECKED, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
+        post(Topic.GAP, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
 
     def _record(self, name: str, arguments: Arguments) -> None:
         effect = EffectCall(name, tuple(describe_arguments(arguments)), idempotency_key(arguments))

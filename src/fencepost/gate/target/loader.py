@@ -104,7 +104,7 @@ def _warn_of_unknown_choices(model: LeaseQueue, location: str) -> None:
         value = getattr(model, option)
         if value not in VARIANT_OPTIONS[option]:
             choices = ", ".join(map(repr, VARIANT_OPTIONS[option]))
-            post(Topic.WARNING, f"{location}: LeaseQueue does not know {option}={value!r}; use one of {choices}")
+            post(Topic.ADVICE, f"{location}: LeaseQueue does not know {option}={value!r}; use one of {choices}")
 
 
 def _validate(target: Target, file_name: str) -> None:

@@ -41,7 +41,7 @@ def operations(module: ModuleType) -> list[CheckFunction]:
             found.append(function)
         else:
             reason = "has no parameter for the handle that open() returns"
-            post(Topic.WARNING, f"{function.line}: {function.name}() is not checked because it {reason}")
+            post(Topic.ADVICE, f"{function.line}: {function.name}() is not checked because it {reason}")
     if not found:
         file_name = Path(module.__file__ or "").name
         raise ConfigError(

@@ -149,9 +149,9 @@ def warn_of_ignored_options(source: Source, supported: Collection[str]) -> None:
             continue
         location = f"{source.path.name}:{line}"
         if name in OPTIONS_WITHOUT_A_MODEL or name in WORKER_OPTIONS:
-            post(Topic.WARNING, f"{location}: {name} is ignored; it applies only to {_scope_of(name)}")
+            post(Topic.ADVICE, f"{location}: {name} is ignored; it applies only to {_scope_of(name)}")
         elif similar := get_close_matches(name, supported, n=1, cutoff=TYPO_SIMILARITY):
-            post(Topic.WARNING, f"{location}: unknown option {name} is ignored; did you mean {similar[0]}?")
+            post(Topic.ADVICE, f"{location}: unknown option {name} is ignored; did you mean {similar[0]}?")
 
 
 def _scope_of(option: str) -> str:

@@ -56,7 +56,7 @@ def _roles_in(module: ModuleType) -> Habits:
         else:
             forms = listed([*(name for name in ROLES if name != CANCEL.name), "cancel(queue, job)"])
             reason = f"the roles are {forms}, and any further function takes (queue, ticket)"
-            post(Topic.UNCHECKED, f"{function.line}: {function.name}() is never called, since {reason}")
+            post(Topic.GAP, f"{function.line}: {function.name}() is never called, since {reason}")
     return Habits(roles=tuple(roles), further_roles=tuple(further))
 
 

@@ -61,7 +61,7 @@ class Interrupt(Technique):
                     continue
                 for signal_number, locations in tried_locations.items():
                     weaknesses += _interrupt_at_each_moment(context, scenario, signal_number, locations)
-        if weaknesses and not context.coverage.gap:  # a warning must not hide that the check is incomplete
+        if weaknesses and not context.coverage.limit:  # a warning must not hide that the check is incomplete
             raise weaknesses[0]
 
 

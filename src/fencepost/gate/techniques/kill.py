@@ -212,4 +212,4 @@ def note_missing_failpoints(context: CheckContext) -> None:
     killed_only_after_return = context.stats[KILLS] > 0 and not coverage.disturbed
     if killed_only_after_return and context.exploration.is_writer(context.part) and context.target.storage.kind is None:
         coverage.disturbed.add(context.part)
-        coverage.gap = NO_FAILPOINT
+        coverage.limit = NO_FAILPOINT

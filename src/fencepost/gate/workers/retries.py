@@ -97,9 +97,9 @@ def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: P
         if attempts == 0:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
         if not baseline.unread_files and (names := target.unread(target.files())):  # such as dead letters
-            post(Topic.UNCHECKED, messages.unread_files(target.path, names))
+            post(Topic.GAP, messages.unread_files(target.path, names))
         if observer.first_exit is not None and observer.first_exit < attempts:
-            post(Topic.UNCHECKED, messages.exits_between_attempts(target.path, observer.first_exit))
+            post(Topic.GAP, messages.exits_between_attempts(target.path, observer.first_exit))
         return Retries(
             job=job,
             attempts=attempts,

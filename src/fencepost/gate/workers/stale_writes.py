@@ -43,7 +43,7 @@ def await_successor(run: WorkerRun, stale: PausedWorker) -> PausedWorker | None:
     with run.clock.fast_forwarding():  # a successor may be blocked by a lock of the stale worker
         successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
     if successor is None and not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
-        post(Topic.UNCHECKED, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
+        post(Topic.GAP, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
     return successor
 
 
@@ -108,7 +108,7 @@ class Takeover:
             wake_worker(deployment, stale)
             return None
         if run.traits.results.held is None:
-            post(Topic.UNCHECKED, messages.no_sample_of_takeover(run.target.path))
+            post(Topic.GAP, messages.no_sample_of_takeover(run.target.path))
             wake_worker(deployment, stale)
             wake_worker(deployment, successor)
             return None

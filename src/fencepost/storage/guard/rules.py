@@ -181,7 +181,7 @@ class Guard:
         if not is_ours and not self._is_local(endpoint):
             if not self.policy.allows(endpoint):
                 self.refuse_database(kind, endpoint, database)
-            post(Topic.WARNING, f"--allow-host permits {kind} at {endpoint}, but its data is neither reset nor checked")
+            post(Topic.ADVICE, f"--allow-host permits {kind} at {endpoint}, but its data is neither reset nor checked")
         if unseen_driver and not (is_ours and self._in_setup):
             post(Topic.UNSEEN_DRIVER, unseen_driver)
 

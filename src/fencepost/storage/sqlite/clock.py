@@ -20,7 +20,7 @@ def warn_of_untrusted_schema(statement: str) -> None:
     """Explain an error that this statement may cause. Python cannot declare the replaced functions as innocuous."""
     if _DISTRUSTS_SCHEMA.match(statement):
         post(
-            Topic.WARNING,
+            Topic.ADVICE,
             'after PRAGMA trusted_schema=OFF, a time function in the schema fails with "unsafe use", because'
             " Fencepost replaces these functions; if that happens, omit the pragma during checks",
         )

@@ -148,7 +148,7 @@ def _trials(context: CheckContext, cases: Sequence[Case]) -> list[tuple[Case, Cl
         return pairs(STEPS_BACK, MAX_CASES)
     first_zone, *other_zones = ZONES
     if not any(Path(directory, first_zone.name).exists() for directory in TZPATH):
-        context.coverage.gap = NO_ZONES
+        context.coverage.limit = NO_ZONES
     other_plans = [plan for zone in other_zones for plan in zone.plans]
     return pairs(first_zone.plans, MAX_CASES) + pairs(other_plans, MAX_CASES_IN_OTHER_ZONES)
 

@@ -74,7 +74,7 @@ class Crowd(ScenarioTechnique):
                 processes.run_history(rounds=MAX_ROUNDS)
             if not processes.have_overlapped:
                 del context.stats[CALLS]
-                context.coverage.gap = NO_OVERLAP
+                context.coverage.limit = NO_OVERLAP
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         """Run one history. If the scenario's call is cancelled, cancel some calls of that operation in the same way."""

@@ -125,7 +125,7 @@ class Explorer:
             coverage = self._context.coverage
             coverage.explored = [other for other in coverage.explored if other is not progress.explored]
         except Inconclusive as reason:
-            self._context.coverage.gap = str(reason)
+            self._context.coverage.limit = str(reason)
         if has_reused:  # the failure has not come back
             self._session.reuse.forbid()
 
