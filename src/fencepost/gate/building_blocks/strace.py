@@ -6,8 +6,10 @@ The fork calls ``wait_for_strace`` where tracing should start, while its parent 
 import contextlib
 import ctypes
 import enum
+import os
 import select
 import shutil
+import socket
 import subprocess
 from collections.abc import Iterable, Iterator
 from multiprocessing.connection import Connection
@@ -29,20 +31,19 @@ EXIT_POLL_MS = 20
 EXIT_POLLS = 50
 """Together, these give strace one second to detach and flush its output."""
 
+GO_ON = b"."
+"""What the parent sends once strace has attached, and again once it is gone."""
+
 
 class Message(enum.Enum):
-    """What a traced fork and its parent send each other."""
+    """What a traced fork sends to its parent."""
 
     READY = enum.auto()
-    """From the fork: strace may attach."""
-    ATTACHED = enum.auto()
-    """From the parent: strace has attached."""
+    """strace may attach."""
     CALL_RETURNED = enum.auto()
     """From a fork that is being recorded: a call of the code under test has returned."""
     FINISHED = enum.auto()
     """From a fork that is being recorded: it will change no more files."""
-    DETACHED = enum.auto()
-    """From the parent: strace is gone."""
 
 
 def require_strace(storage: object) -> None:
@@ -64,13 +65,24 @@ def wait_for_strace(pipe: Connection) -> None:
     # strace is a sibling of this process, and with the Yama security module only an ancestor may trace it by default.
     ctypes.CDLL(None).prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY, 0, 0, 0)
     pipe.send(Message.READY)
-    pipe.recv()
+    _wait_for_parent(pipe)
 
 
 def wait_for_detach(pipe: Connection) -> None:
     """In the fork: block until the parent has left ``traced``."""
-    pipe.poll(None)  # strace may still be making reads fail, but it leaves a poll alone
-    pipe.recv()
+    _wait_for_parent(pipe)
+
+
+def _wait_for_parent(pipe: Connection) -> None:
+    """Receive ``GO_ON`` with recv(2), which never gets a fault.
+
+    ``Connection.recv`` uses read(2). strace counts in each thread separately, so a fault that is meant for the first
+    read of another thread would hit that one, too.
+    """
+    with socket.socket(fileno=os.dup(pipe.fileno())) as connection:
+        connection.setblocking(True)  # noqa: FBT003 - it has no keyword; the code under test may set a default timeout
+        if connection.recv(len(GO_ON)) != GO_ON:
+            raise EOFError("the parent has exited")
 
 
 def syscall_set(names: Iterable[str]) -> str:
@@ -95,14 +107,14 @@ def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO
             first_line = strace.stderr.readline()
             if "attached" not in first_line:
                 raise Unsupported(f"strace cannot attach: {first_line}")
-            process.pipe.send(Message.ATTACHED)
+            os.write(process.pipe.fileno(), GO_ON)
             yield strace.stdout
         finally:
             strace.terminate()
             _wait_for_exit(strace.stderr, process.pid)
             strace.kill()  # strace can wait forever for a killed process that had several threads
     with contextlib.suppress(BrokenPipeError):  # the fork may have been killed
-        process.pipe.send(Message.DETACHED)
+        os.write(process.pipe.fileno(), GO_ON)
 
 
 def _wait_for_exit(strace_stderr: IO[str], traced_pid: int) -> None:

@@ -188,9 +188,11 @@ class _TracedCaller(contextlib.ExitStack):
 
             wait_for_strace(pipe)
             call_trace = StreamedTrace(sender=self._event_sender)
-            operation = trial.call(scenario.call, trace=call_trace)
-            call_trace.finish()
-            wait_for_detach(pipe)
+            try:
+                operation = trial.call(scenario.call, trace=call_trace)
+            finally:  # an exception is written to the parent, and the fault must not hit that write
+                call_trace.finish()
+                wait_for_detach(pipe)
 
             remark = order.injection.description if order.injection else None
             _note_fault(call_trace, order.injection)
