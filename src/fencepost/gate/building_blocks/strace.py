@@ -90,14 +90,21 @@ def syscall_set(names: Iterable[str]) -> str:
     return ",".join(f"?{name}" for name in names)
 
 
+def decode_path(printed: str) -> str:
+    """Return the path that strace has printed as this text, with the escapes of C."""
+    return os.fsdecode(printed.encode().decode("unicode_escape").encode("latin-1"))
+
+
 @contextlib.contextmanager
 def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO[str]]:
     """Trace these system calls in all threads and children of a fork, and yield the standard output of strace.
 
     The fork must call ``wait_for_strace``. Raise ``Unsupported`` if strace is not allowed to attach.
+
+    strace prints each byte of a path as an escape, so that no name can look like a flag, a descriptor or a result.
     """
     process.receive()  # Message.READY
-    command = ["strace", "-f", "-p", str(process.pid), "-e", f"trace={syscall_set(syscalls)}", *options]
+    command = ["strace", "-f", "-xx", "-p", str(process.pid), "-e", f"trace={syscall_set(syscalls)}", *options]
     with subprocess.Popen(  # noqa: S603 - our own command
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as strace:

@@ -43,9 +43,9 @@ def test_one_thread_may_make_the_system_calls_of_two_when_the_call_is_repeated()
     assert kills == {"-einject=fsync:signal=SIGKILL:when=1", "-einject=fsync:signal=SIGKILL:when=2"}
 
 
-@pytest.mark.parametrize("name", ["created.json", "O_CREAT", "a|O_TMPFILE|b"])
-def test_the_name_of_a_file_does_not_make_an_open_a_creation(name):
-    assert not injections_in(f'7 openat(AT_FDCWD</home>, "/data/{name}", O_RDONLY) = 3</data/{name}>\n')
+def test_the_name_of_a_file_is_shown_as_one_printable_line():
+    *_, kill = injections_in(r"7 fsync(3</data/\x63\xc3\xa9\x0a\x1b\xff>) = 0")
+    assert kill.description == r"killed by SIGKILL at fsync() #1 on cé \x1b\udcff"
 
 
 @pytest.mark.parametrize(

@@ -213,7 +213,8 @@ class _Recorder:
 
     def _record_msync(self, proc: Path, address: int, length: int) -> None:
         """Record a sync of each part of a file that has a shared mapping in this range of memory."""
-        for line in (proc / "maps").read_text().splitlines():
+        # A line ends with a path, which may have any byte but a line feed.
+        for line in (proc / "maps").read_bytes().removesuffix(b"\n").split(b"\n"):
             mapping = _MemoryMapping.parse(line)
             file = self._ids_by_inode.get(mapping.inode)
             start = max(address, mapping.start)
@@ -260,10 +261,10 @@ class _MemoryMapping:
     inode: int
 
     @classmethod
-    def parse(cls, line: str) -> _MemoryMapping:
+    def parse(cls, line: bytes) -> _MemoryMapping:
         addresses, permissions, offset, _device, inode, *_ = line.split()
-        start, end = addresses.split("-")
-        return cls(int(start, 16), int(end, 16), permissions.endswith("s"), int(offset, 16), int(inode))
+        start, end = addresses.split(b"-")
+        return cls(int(start, 16), int(end, 16), permissions.endswith(b"s"), int(offset, 16), int(inode))
 
     def file_offset_of(self, address: int) -> int:
         return self.file_offset + address - self.start

@@ -14,7 +14,8 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.gate.building_blocks.strace import traced
+from fencepost.base.text import one_line
+from fencepost.gate.building_blocks.strace import decode_path, traced
 from fencepost.gate.building_blocks.syscall_table import KIND_OF_SYSCALL, SYSCALL_GROUPS, SyscallKind
 from fencepost.gate.engine.fork import Fork
 from fencepost.storage.files.trace import display_name
@@ -22,8 +23,11 @@ from fencepost.storage.files.trace import display_name
 TRACE_LINE = re.compile(r"^(?P<thread>\d+) +(?P<syscall>\w+)\((?P<arguments>.*)", re.MULTILINE)
 """Matches a line such as ``7 fsync(3</data/queue.db>) = 0``."""
 
-PRINTED_PATH = re.compile(r'"(?:\\.|[^"\\])*"|<[^>]*>')
-"""Matches a path in a trace: ``"/data/queue.db"`` as an argument, or ``</data/queue.db>`` after a file descriptor."""
+PRINTED_PATH = re.compile(r'["<]([^"<>]*)[">]')
+"""Matches a path in a trace: ``"/data/queue.db"`` as an argument, or ``</data/queue.db>`` after a file descriptor.
+
+A real trace has each byte of these as an escape; see ``traced``.
+"""
 
 CREATION_FLAG = re.compile("O_CREAT|O_TMPFILE")
 
@@ -69,7 +73,7 @@ class Injection:
     @property
     def description(self) -> str:
         """The fault, in the words of a report."""
-        file = display_name(self.path) or "the directory"
+        file = one_line(display_name(self.path)) or "the directory"
         invocation = f"{self.syscall}() #{self.invocation} on {file}"
         match self.kind:
             case InjectionKind.FAIL_FROM_THEN_ON:
@@ -108,16 +112,14 @@ def possible_injections(trace: str, directory: Path) -> Iterator[Injection]:
 
     An ``open`` gets a fault only if it can create a file.
     """
-    # The directory must be followed by a slash or by the end of the path, so that /data does not match /data2.
-    path_in_directory = re.compile(re.escape(str(directory)) + r'(?:/|(?=[">]))(?P<path>[^">]*)')
     count_in_thread: Counter[tuple[str, str]] = Counter()
     count_in_process: Counter[str] = Counter()
     for thread, syscall, arguments in TRACE_LINE.findall(trace):
         count_in_thread[thread, syscall] += 1
         count_in_process[syscall] += 1
         syscall_kind = KIND_OF_SYSCALL[syscall]
-        file = path_in_directory.search(arguments)
-        if file is None:
+        path = _first_path_within(directory, arguments)
+        if path is None:
             continue
         if syscall_kind is SyscallKind.OPEN and not _can_create_file(syscall, arguments):
             continue
@@ -126,13 +128,20 @@ def possible_injections(trace: str, directory: Path) -> Iterator[Injection]:
         invocations = {count_in_thread[thread, syscall], count_in_process[syscall]}
         for invocation in sorted(invocations):
             for kind in _injection_kinds_for(syscall_kind):
-                yield Injection(kind, syscall, invocation, file["path"])
+                yield Injection(kind, syscall, invocation, path)
+
+
+def _first_path_within(directory: Path, arguments: str) -> str | None:
+    """Return the first path of an invocation that is the directory or lies in it, relative to the directory."""
+    for path in map(decode_path, PRINTED_PATH.findall(arguments)):
+        if f"{path}/".startswith(f"{directory}/"):  # with the slash, /data does not match /data2
+            return path.removeprefix(str(directory)).removeprefix("/")
+    return None
 
 
 def _can_create_file(syscall: str, arguments: str) -> bool:
     """Return whether this invocation of an ``open`` system call creates its file if the file is missing."""
-    without_paths = PRINTED_PATH.sub("", arguments)  # the name of a file may look like a flag
-    return syscall == "creat" or CREATION_FLAG.search(without_paths) is not None
+    return syscall == "creat" or CREATION_FLAG.search(arguments) is not None
 
 
 def _injection_kinds_for(syscall_kind: SyscallKind) -> tuple[InjectionKind, ...]:
