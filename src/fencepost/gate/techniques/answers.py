@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from fencepost.base.errors import ConfigError
 from fencepost.base.text import redact
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.report.answers import answer_table, distinct_answers, earlier_answer_tables
@@ -58,11 +59,20 @@ def compare_or_keep(context: CheckContext, earlier_forms: Callable[[], list[list
 
 
 def _compare(saved: Path, lines: list[str], earlier_forms: list[list[str]]) -> None:
-    saved_lines = saved.read_text(encoding="utf-8").splitlines()
+    saved_lines = _read_lines(saved)
     if _without_ids(saved_lines) not in map(_without_ids, (lines, *earlier_forms)):
         changes = tuple(line for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-")))
         listing = Listing(tuple(f"# {line}" for line in changes))
         raise Violation(BaselineChanged(saved.name, changes), layout=listing, clauses=[UNCHANGED])
+
+
+def _read_lines(saved: Path) -> list[str]:
+    try:
+        return saved.read_text(encoding="utf-8-sig").splitlines()  # some editors on Windows write a BOM
+    except OSError as error:
+        raise ConfigError(f"cannot read {saved.name}: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise ConfigError(f"{saved.name} is not in UTF-8; save it in that encoding, or run with --keep") from None
 
 
 def _without_ids(lines: list[str]) -> list[str]:
