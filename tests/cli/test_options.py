@@ -64,6 +64,7 @@ def invalid(key, problem):
         ("[tool.fencepost]\nseed = [1]\n", invalid("seed", "expected a single value, not an array or a table")),
         ("[tool.fencepost]\nseed = 'x'\n", invalid("seed", "'x' is not a valid number for this option")),
         ("[tool]\nfencepost = 3\n", "tool.fencepost must be a table; put the options below a [tool.fencepost] line"),
+        ("tool = 1\n", "pyproject.toml: tool must be a table; put the options below a [tool.fencepost] line"),
     ],
 )
 def test_a_mistake_in_pyproject_is_explained(tmp_path, pyproject, message):

@@ -67,9 +67,13 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
 def _read_table(path: Path) -> Mapping[str, object]:
     try:
         document = tomllib.loads(path.read_text(encoding="utf-8-sig"))  # some editors on Windows write a BOM
+    except OSError as error:
+        raise ConfigError(f"cannot read {path}: {error.strerror}") from None
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
         raise ConfigError(f"{path}: invalid TOML: {error}") from None
     tools = document.get("tool", {})
+    if not isinstance(tools, dict):
+        raise ConfigError(f"{path}: tool must be a table; put the options below a [tool.fencepost] line")
     if "fencepost" not in tools:
         if misspelled := get_close_matches("fencepost", tools, n=1):
             raise ConfigError(f"{path}: unknown table [tool.{misspelled[0]}]; did you mean [tool.fencepost]?")
