@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line
 from fencepost.findings.diagnostics import Location
-from fencepost.findings.kinds import Symptom
+from fencepost.findings.kinds import Symptom, Trigger
 from fencepost.findings.paths import portable_path, relative_path
 
 FILE_NAME = "fencepost-accepted.toml"
@@ -62,10 +62,11 @@ _DEFAULTS = {
     "budget": 0,
     "other_tests": (),
 }
+_TRIGGERS = [trigger.name.lower().replace("_", "-") for trigger in Trigger]
 _TYPE_NAMES = {
     float: "a number such as 1.0",
     str: "a string",
-    int: "a number",
+    int: "a whole number",
     bool: "true or false",
     list: "a list of strings that is not empty",
 }
@@ -275,7 +276,7 @@ def _parts_of_finding(table: object) -> list[AcceptedFinding]:
 
 def _gate_finding(table: object) -> AcceptedGateFinding:
     values = _values(table, _GATE_TYPES)
-    key = Key(values["place"], values["kind"], values["trigger"])
+    key = Key(values["place"], values["kind"], _choice(_TRIGGERS, "trigger", values["trigger"]))
     return AcceptedGateFinding(
         key=key, file=values["file"], check=values["check"], effort=values["effort"], reason=values["reason"]
     )
@@ -328,7 +329,8 @@ def _values(table: object, types: Mapping[str, type]) -> dict[str, Any]:
 def _has_type(value: object, expected: type) -> bool:
     if isinstance(value, list) and not (value and all(isinstance(item, str) for item in value)):
         return False
-    return isinstance(value, expected)
+    # TOML tells 1 from 1.0, but people do not. For isinstance, true would be a number, too.
+    return type(value) is expected or (type(value) is int and expected is float)
 
 
 def _choice(choices: Collection[str], name: str, value: str) -> str:
