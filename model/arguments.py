@@ -60,6 +60,16 @@ Allowed = range | tuple[str, ...] | Kind | Mapping[str, "Allowed"]
 
 Options = Callable[[History], Sequence[Any]]
 
+_FIELD_TYPES: Mapping[str, tuple[Any, str]] = {
+    "name": (str, "a string"),
+    "allowed": (range | tuple | Kind | Mapping | None, "a range, a tuple of strings, a Kind, a dict or None"),
+    "options": (Callable, "a function, such as one_of(1, 2)"),
+    "few": (Callable | None, "a function, such as one_of(1)"),
+    "means": (Meaning | None, "Meaning.CLOCK or Meaning.JOB"),
+    "sets": (Sets | None, 'a column with its rule, such as stored_in("qty")'),
+}
+"""For each field of an ``Argument``, its types for ``isinstance``, and the same in words."""
+
 
 class Argument(NamedTuple):
     """A parameter of an operation. A name with a dot, such as ``event.id``, stands for a key of a dict."""
@@ -81,6 +91,13 @@ class Argument(NamedTuple):
     @property
     def is_ticket_list(self) -> bool:
         return self.allowed is Kind.TICKET_LIST or self.name == "tickets"
+
+    def wrong_types(self) -> Iterator[str]:
+        """Describe each field whose value has the wrong type."""
+        for name, value in self._asdict().items():
+            types, expected = _FIELD_TYPES[name]
+            if not isinstance(value, types):
+                yield f"`{name}` must be {expected}"
 
     def few_options(self, history: History) -> Sequence[Any]:
         return self.few(history) if self.few else distinct(self.options(history))

@@ -5,7 +5,7 @@ Fencepost's engine all derive from these two tables. The guarantees hold each ca
 """
 
 import inspect
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
 from functools import cached_property
@@ -52,6 +52,14 @@ class Operation:
     """The columns that may change in an existing job, and the tables whose rows may come and go. A query has none."""
     duplicate: tuple[Argument, ...] = ()
     """If a producer's id is known, the call is a duplicate if the job has these arguments, and else a conflict."""
+
+    def __post_init__(self) -> None:
+        """Refuse a value of the wrong type. Most would not fail later, but switch a check off."""
+        values = vars(self)  # as they are, whatever the annotations say
+        if not callable(values["model"]):
+            raise TypeError(f"an Operation must begin with a function of the model, but has {self.model!r}")
+        if mistakes := list(_wrong_types(values)):
+            raise TypeError(f"the declaration of {self.name} is wrong: {'; '.join(mistakes)}")
 
     @property
     def name(self) -> str:
@@ -108,6 +116,35 @@ class Operation:
         if result in (None, []) or not has_written(before, after, result):
             return {}
         return self.hooks
+
+
+def _wrong_types(values: Mapping[str, object]) -> Iterator[str]:
+    """Describe each field of an ``Operation`` whose value has the wrong type."""
+    arguments, hooks = values["arguments"], values["hooks"]
+    if isinstance(arguments, Sequence) and _holds_only(Argument, arguments):
+        for argument in arguments:
+            yield from (f"in the Argument {argument.name}, {mistake}" for mistake in argument.wrong_types())
+    else:
+        yield "`arguments` must be a list of Arguments, such as [arg.TICKET, arg.NOW]"
+    if not (isinstance(hooks, Mapping) and _holds_only(str, hooks) and _holds_only(bool, hooks.values())):
+        yield '`hooks` must map each name to ROLLED_BACK or COMMITTED, such as {"after-commit": COMMITTED}'
+    if not _holds_only(str, values["needs"]):
+        yield '`needs` must be a tuple of statuses, such as ("leased",) with its comma'
+    if not isinstance(values["is_transaction"], bool):
+        yield "`is_transaction` must be True or False"
+    if not isinstance(values["caller"], Caller | None):
+        yield "`caller` must be Caller.PRODUCER, Caller.WORKER or Caller.OPERATOR"
+    if not _holds_only(str, values["writes"]):
+        yield '`writes` must be a tuple of columns and tables, such as ("lease_until",) with its comma'
+    if not _holds_only(Argument, values["duplicate"]):
+        yield "`duplicate` must be a tuple of Arguments, such as (arg.QTY,) with its comma"
+
+
+def _holds_only(kind: type, items: object) -> bool:
+    """Return whether this is a collection of such items. A string is not: it is a tuple that lacks its comma."""
+    if isinstance(items, str) or not isinstance(items, Collection):
+        return False
+    return all(isinstance(item, kind) for item in items)
 
 
 def has_written(before: State, after: State, result: object) -> bool:
