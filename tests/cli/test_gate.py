@@ -209,7 +209,7 @@ def test_replay_does_not_pass_after_a_run_that_checked_nothing(tmp_path):
     gate(tmp_path, "empty.py")
     process = fencepost(tmp_path, "replay")
     assert process.returncode == 2
-    assert "the previous run did not pass" in process.stdout
+    assert "no check failed in the previous run, but its verdict was `unknown`" in process.stdout
 
 
 @pytest.mark.integration

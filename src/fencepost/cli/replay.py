@@ -13,10 +13,15 @@ from fencepost.gate.report.verdict_json import FILE_NAME, read_previous_run
 def run(options: ReplayOptions) -> int:
     previous = read_previous_run(options.previous_results)
     if previous is None:
-        raise ConfigError(f"no readable {FILE_NAME} in {options.previous_results}; run `fencepost gate` first")
+        raise ConfigError(
+            f"{FILE_NAME} in {options.previous_results} is missing, unreadable or malformed; run `fencepost gate` first"
+        )
     if not previous.failed:
-        if not previous.is_valid:
-            raise ConfigError("the previous run did not pass, but has no check to replay; run `fencepost gate` again")
+        if previous.verdict is not Verdict.VALID:
+            raise ConfigError(
+                f"no check failed in the previous run, but its verdict was `{previous.verdict.value}`;"
+                " run `fencepost gate` again"
+            )
         print(messages.NOTHING_TO_REPLAY)
         return Verdict.VALID.exit_status
     gate_options = replace(

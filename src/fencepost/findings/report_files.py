@@ -36,7 +36,7 @@ def require_replaceable(path: Path, is_report: Callable[[str], bool], option: st
     if not os.path.lexists(path):
         return
     try:
-        is_ours = path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8")))
+        is_ours = path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8-sig")))
     except OSError, UnicodeDecodeError:
         is_ours = False
     if not is_ours:
