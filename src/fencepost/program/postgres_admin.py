@@ -16,12 +16,20 @@ EXPECT_ONE_ROW = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuple
 Object ids below 16384 belong to PostgreSQL itself.
 """
 
+# The settings of the database are meant for the code under test. These would end the session, or take its privileges.
+_IGNORE_SETTINGS = """SET statement_timeout = 0; SET ROLE NONE; SET default_transaction_read_only = off;
+SELECT set_config(name, '0', false) FROM pg_settings
+WHERE name IN ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')"""
 
-def own_connection(address: str, **options: Any) -> psycopg.Connection[Any]:
+
+def own_connection(address: str, *, autocommit: bool = False, **options: Any) -> psycopg.Connection[Any]:
     """Connect in UTF-8. The default is the encoding of the database, and for SQL_ASCII, psycopg would return bytes."""
     import psycopg  # noqa: PLC0415 - the code under test may use another driver
 
-    return psycopg.connect(address, client_encoding="UTF8", **options)
+    connection = psycopg.connect(address, client_encoding="UTF8", autocommit=True, **options)
+    connection.execute(_IGNORE_SETTINGS)
+    connection.autocommit = autocommit
+    return connection
 
 
 def while_read(mode: str = "ACCESS SHARE", *, address: str) -> psycopg.Connection[Any]:
@@ -38,6 +46,13 @@ def limit_lock_waits(address: str) -> None:
     with own_connection(address, autocommit=True) as connection:
         name = sql.Identifier(connection.info.dbname)
         connection.execute(sql.SQL("ALTER DATABASE {} SET lock_timeout = {}").format(name, LOCK_TIMEOUT_MS))
+        roles = connection.execute(  # a setting for a role would take precedence
+            """SELECT rolname FROM pg_db_role_setting JOIN pg_roles r ON r.oid = setrole
+            JOIN pg_database d ON d.oid = setdatabase WHERE datname = current_database()"""
+        )
+        reset = sql.SQL("ALTER ROLE {} IN DATABASE {} RESET lock_timeout")
+        for (role,) in roles.fetchall():
+            connection.execute(reset.format(sql.Identifier(role), name))
 
 
 def plan_for_small_tables(address: str) -> None:

@@ -8,6 +8,6 @@ These modules work with any driver, since installing one can change which driver
 - State for ``fencepost.race`` and the plugin: ``database``, with ``saved_rows``, ``row_text`` and ``sequences``.
 - Fault injection for the gate: ``interceptor``, ``faults`` and ``clock``.
 
-The gate's ``storage`` needs psycopg, which is optional and slow to import. It keeps ``snapshots`` of a database on its
-``own_server`` or on an ``external_server``.
+The gate's ``storage`` needs psycopg, which is optional and slow to import. It keeps ``snapshots`` of a database, with
+its ``settings``, on its ``own_server`` or on an ``external_server``.
 """

@@ -15,6 +15,7 @@ from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
 from fencepost.storage.postgres.sequences import Position, read_positions, set_positions
+from fencepost.storage.postgres.settings import Settings, read_settings
 from fencepost.storage.rows import Rows, StoredRow, Value, value_of
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
@@ -28,7 +29,7 @@ AdminConnection = psycopg.Connection[Any]
 """What ``Server.connect`` returns in the gate."""
 
 SchemaDescription = tuple[str, ...]
-"""A description of everything in a database except the rows of its tables and the positions of its sequences.
+"""A description of everything in a database except its rows, its settings and the positions of its sequences.
 
 It serves only for comparison. A schema is restored by copying a database that has it.
 """
@@ -42,6 +43,7 @@ class PostgresSnapshot:
     tables: Mapping[str, bytes] = field(default_factory=dict)
     """Maps the quoted name of each table to its rows, in the text format of COPY."""
     sequences: Mapping[str, Position] = field(default_factory=dict)
+    settings: Settings = ()
 
 
 def read_schema(connection: AdminConnection) -> SchemaDescription:
@@ -55,19 +57,23 @@ def read_schema(connection: AdminConnection) -> SchemaDescription:
 
 
 def read_snapshot(connection: AdminConnection, schema: SchemaDescription) -> PostgresSnapshot:
-    """Read the rows and sequences of a database that has this schema. Raise ``ConfigError`` if it is too large."""
+    """Read the rest of a database that has this schema. Raise ``ConfigError`` if it is too large."""
     tables = {}
     for table in relation_names(connection, "r"):
         with connection.cursor().copy(f"COPY {table} TO STDOUT {_UNCONVERTED}") as copy:
             tables[table] = b"".join(bytes(block) for block in copy)
     require_small(sum(len(rows) for rows in tables.values()))
-    return PostgresSnapshot(schema, tables, read_positions(connection.execute, relation_names(connection, "S")))
+    sequences = read_positions(connection.execute, relation_names(connection, "S"))
+    return PostgresSnapshot(schema, tables, sequences, read_settings(connection))
 
 
 def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, expect_one_row: bool) -> None:
     """Replace the rows and sequences of a database that already has the snapshot's schema."""
     with connection.transaction():
         connection.execute(DISABLE_TRIGGERS)
+        # The function of a constraint or of a generated column may rely on the search path.
+        if paths := [setting.value for setting in snapshot.settings if setting.name == "search_path"]:
+            connection.execute("SELECT set_config('search_path', %s, true)", [", ".join(paths)])
         if expect_one_row and _has_outgrown_its_page(connection, snapshot):
             connection.execute(f"TRUNCATE {', '.join(snapshot.tables)}")  # all, since foreign keys may connect them
         for table, rows in snapshot.tables.items():

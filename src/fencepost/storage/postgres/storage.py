@@ -10,7 +10,6 @@ from pathlib import Path
 from random import Random
 
 import psycopg
-from psycopg import sql
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching.attributes import patched
@@ -34,6 +33,14 @@ from fencepost.storage.postgres.interceptor import PostgresInterceptor, is_drive
 from fencepost.storage.postgres.other_sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
 from fencepost.storage.postgres.own_server import OwnPostgresServer, start_own_server
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases, Server
+from fencepost.storage.postgres.settings import (
+    ignore_settings,
+    read_defaults,
+    read_settings,
+    with_lock_timeout,
+    without_lock_timeout,
+    write_settings,
+)
 from fencepost.storage.postgres.snapshots import (
     AdminConnection,
     PostgresSnapshot,
@@ -82,6 +89,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         if not self.is_ours:
             resources.callback(self.databases.drop_all)
         resources.callback(self._disconnect)
+        with self._server.connect() as connection:
+            self._defaults = read_defaults(connection)  # what a session has in a database without settings
 
         self._clocks = PostgresClock(instruments.clock, self._server_clock)
         self._interceptor = PostgresInterceptor(self._clocks)
@@ -89,7 +98,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         # For each schema that a snapshot has, a database to copy it from.
         self._templates: dict[SchemaDescription, str] = {}
         self._expects_one_row = False  # whether the planner expects one row in each table, or many
-        self._lock_timeout_ms = NO_LOCK_TIMEOUT  # the setting of the current database
+        self._sets_lock_timeout = False  # whether that setting of the current database is Fencepost's
         self._backend: PostgresBackend | None = None  # within `backends`
         self._connections: dict[int, AdminConnection] = {}  # by process id, as a fork cannot share its parent's
 
@@ -151,26 +160,22 @@ class Postgres(ServerStorage[PostgresSnapshot]):
                     "define close(handle), and close the connection there"
                 ) from None
             self._templates[schema] = template
-        return read_snapshot(self._connection(directory), schema)
+        snapshot = read_snapshot(self._connection(directory), schema)
+        if self._sets_lock_timeout:
+            return replace(snapshot, settings=without_lock_timeout(snapshot.settings))
+        return snapshot
 
     def restore(self, directory: Path, snapshot: PostgresSnapshot | None, *, in_use: bool = False) -> None:
-        """Rewrite the rows. Only if the schema differs, recreate the database first, which takes much longer."""
+        """Rewrite the rows and the settings. Only if the schema differs, recreate the database, which takes longer."""
         snapshot = snapshot or self._initial_state
         name = self.databases.name_for(directory)
         if not self._is_connected_to(name, snapshot.schema):
             self._disconnect()
             self.databases.create(name, template=self._templates.get(snapshot.schema, EMPTY_TEMPLATE))
-            self._lock_timeout_ms = NO_LOCK_TIMEOUT
             if self._backend is not None:
                 self._backend.forget_catalog()
         connection = self._connection(directory)
         self.databases.require_ours(connection, name)
-
-        timeout_ms = self._instruments.lock_timeout_ms
-        if timeout_ms is None or self._backend is not None:
-            self.set_lock_timeout(directory, NO_LOCK_TIMEOUT)
-        else:
-            self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
 
         # Terminate the sessions that the last trial left behind, such as the open transaction of a cancelled task.
         while True:
@@ -179,7 +184,19 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             if not was_busy:
                 break
         self.wait_until_idle(directory)
+
+        timeout_ms = self._trial_lock_timeout_ms()
+        self._sets_lock_timeout = timeout_ms is not None
+        settings = snapshot.settings if timeout_ms is None else with_lock_timeout(snapshot.settings, timeout_ms)
+        write_settings(connection, settings)
         write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
+
+    def _trial_lock_timeout_ms(self) -> int | None:
+        """Return how long the code under test may wait for a lock, or None if that is left to its own settings."""
+        if self._backend is not None:
+            return NO_LOCK_TIMEOUT
+        timeout_ms = self._instruments.lock_timeout_ms
+        return None if timeout_ms is None else max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS)
 
     def revert(self, directory: Path, snapshot: PostgresSnapshot) -> None:
         """Rewrite the rows. In a fork, which has no connection yet, ``restore`` would recreate the database."""
@@ -195,6 +212,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     def logical_content(self, snapshot: PostgresSnapshot) -> LogicalContent:
         content: dict[Part, object] = {Part(PartKind.METADATA, "schema"): snapshot.schema}
+        if snapshot.settings:
+            content[Part(PartKind.METADATA, "settings")] = snapshot.settings
         for sequence, position in snapshot.sequences.items():
             content[Part(PartKind.METADATA, sequence)] = position
         for table, rows in snapshot.tables.items():
@@ -235,7 +254,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
                 )
             time.sleep(POLL_INTERVAL_S)
         self._interceptor.stop_proxies()  # this process will fork, so it should have no threads
-        if read_schema(self._connection(directory)):
+        if read_schema(self._connection(directory)) or read_settings(self._connection(directory)):
             self._initial_state = self.snapshot(directory)
         self._disconnect()
 
@@ -271,17 +290,16 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Set ``lock_timeout`` on the database. Unlike an option in the URL, that reaches every driver."""
-        if timeout_ms == self._lock_timeout_ms:
-            return
-        name = sql.Identifier(self.databases.name_for(directory))
-        self._connection(directory).execute(sql.SQL("ALTER DATABASE {} SET lock_timeout = {}").format(name, timeout_ms))
-        self._lock_timeout_ms = timeout_ms
+        connection = self._connection(directory)
+        self.databases.require_ours(connection, self.databases.name_for(directory))
+        write_settings(connection, with_lock_timeout(read_settings(connection), timeout_ms))
+        self._sets_lock_timeout = True
 
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
         """Lock all tables from a separate session."""
         name = self.databases.name_for(directory)
-        with self._server.connect(name) as connection, connection.transaction():
+        with self._connect(name) as connection, connection.transaction():
             self.databases.require_ours(connection, name)
             try:
                 lock_all_tables(connection, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
@@ -370,9 +388,13 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         """Return this process's connection. It stays open, since connecting takes longer than a whole restore."""
         pid = os.getpid()
         if pid not in self._connections:
-            self._connections[pid] = self._server.connect(self.databases.name_for(directory))
-            self._connections[pid].execute("SET lock_timeout = 0")  # the timeout is only for the code under test
+            self._connections[pid] = self._connect(self.databases.name_for(directory))
         return self._connections[pid]
+
+    def _connect(self, name: str) -> AdminConnection:
+        connection: AdminConnection = self._server.connect(name)
+        ignore_settings(connection, self._defaults)
+        return connection
 
     def _is_connected_to(self, name: str, schema: SchemaDescription) -> bool:
         connection = self._connections.get(os.getpid())
