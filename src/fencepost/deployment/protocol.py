@@ -9,6 +9,7 @@ import enum
 import json
 import mmap
 import os
+from collections.abc import Callable
 from typing import NamedTuple, Self
 
 DEPLOYMENT_VARIABLE = "FENCEPOST_DEPLOYMENT"
@@ -19,6 +20,7 @@ DEPLOYMENT_SOCKET = "failpoints"
 MAX_DATAGRAM_BYTES = 10_000  # far more than any message: the names of failpoints are short
 JOB_NAMES = tuple("abcdefghijklmnopqrst")
 """The jobs that a worker can be given. Most checks use only the first two."""
+HELD_CLOCK_SLOWDOWN = 1000  # a clock that is held still creeps, since code may expect two readings to differ
 
 
 class WorkerFailpointKind(enum.StrEnum):
@@ -79,15 +81,27 @@ class Board(ctypes.Structure):
 
     _fields_ = (  # type: ignore[mutable-override]  # ctypes reads it only once
         ("clock_offset_ns", ctypes.c_int64),
+        ("clock_limit_ns", ctypes.c_int64),
         ("reports_statements", ctypes.c_bool),
     )
     clock_offset_ns: int  # how far the workers' time of day is ahead of the real one
+    clock_limit_ns: int  # the origin of a creeping clock that their time of day does not pass; 0 if there is none
     reports_statements: bool  # if not, only ``did`` is reported, and workers run at full speed
 
     @classmethod
     def open(cls, directory: str | os.PathLike[str]) -> Self:
         """Map the board of the deployment in this directory."""
         return cls.from_buffer(map_shared_file(os.path.join(directory, "board"), ctypes.sizeof(cls)))
+
+    def time_of_day_ns(self, real_time_ns: Callable[[], int]) -> int:
+        """Return the time of day of the workers."""
+        # To lift the limit, the deployment lowers the offset first. In this order, no reader sees the time go backward.
+        limit_ns = self.clock_limit_ns
+        offset_ns = self.clock_offset_ns
+        real_ns = real_time_ns()
+        if not limit_ns:
+            return real_ns + offset_ns
+        return min(real_ns + offset_ns, limit_ns + real_ns // HELD_CLOCK_SLOWDOWN)
 
 
 def start_label(job: str) -> str:

@@ -116,11 +116,11 @@ def import_check_file(path: str, package: str | None) -> ModuleType:
 
 @contextlib.contextmanager
 def shifted_time_of_day(board: Board) -> Iterator[None]:
-    """Keep Python's time of day ahead of the real one by the offset on the board."""
+    """Keep Python's time of day ahead of the real one as the board says."""
     import time_machine  # noqa: PLC0415 - only a worker process needs it
 
     def time_ns() -> int:
-        return time_machine.escape_hatch.time.time_ns() + board.clock_offset_ns
+        return board.time_of_day_ns(time_machine.escape_hatch.time.time_ns)
 
     with time_machine.travel(0) as traveller:
         # time-machine has no API for an offset that changes by itself, so replace the method that all its clocks read.

@@ -5,7 +5,7 @@ its failpoints. ``verdict`` then injects a fault, such as a kill, at one failpoi
 completes with the ``PROMISE`` of the check file. ``stalls``, ``slow`` and ``backlog`` add the checks that need
 much time to pass, which ``time_warp`` skips. ``retries`` learns what the worker does with a job that raises, and
 ``failed_jobs`` checks that. ``results`` learns from ``samples`` how a success is stored, which ``stale_writes`` needs.
-``checks`` says which runs make up each check.
+``clock`` keeps a pause from using up a lease. ``checks`` says which runs make up each check.
 
 ``diagnosis`` explains a violation from the ``history`` of the run.
 

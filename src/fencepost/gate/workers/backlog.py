@@ -34,10 +34,12 @@ def _run(target: WorkerTarget, baseline: WorkerBaseline, directory: Path, backlo
         run.age_jobs(backlog_s)
         worker = deployment.start_paused(baseline.first_start, run.traits.usual_s + RECOVERY_S, job_s=0)
         if worker is not None:
+            run.clock.hold(after_s=target.config.lease_s / 2)  # the job must not outlast its lease
             deployment.prolong_job(worker)
             deployment.start_worker()
             has_restarted = deployment.wait(min(run.traits.settle_s, RECOVERY_S), lambda: deployment.starts[job] > 1)
             deployment.resume(worker.failpoint)
+            run.clock.release(after_s=run.traits.quiet_s)
             attempts = 2 if has_restarted else 1
             deployment.wait(run.traits.settle_s, lambda: deployment.completions[job] >= attempts)
             deployment.settle()

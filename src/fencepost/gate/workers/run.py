@@ -1,7 +1,6 @@
-"""One run of a worker on a fresh storage: its deployment, its clock, and the progress of its jobs."""
+"""One run of a worker on a fresh storage: its deployment, and the progress of its jobs."""
 
 import contextlib
-import os
 import re
 import tempfile
 import time
@@ -13,12 +12,12 @@ import psutil
 
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.base.host.processes import RunState, process_state
-from fencepost.deployment.controller import JOB_DURATION_S, DeploymentClock, PausedWorker, ReachedFailpoint
+from fencepost.deployment.controller import JOB_DURATION_S, PausedWorker, ReachedFailpoint
 from fencepost.deployment.launcher import Launcher
 from fencepost.deployment.protocol import JOB_NAMES
-from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
+from fencepost.gate.workers.clock import WarpedClock
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
@@ -29,7 +28,6 @@ from fencepost.gate.workers.pending import StoredWord, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
 from fencepost.gate.workers.results import Results
 from fencepost.gate.workers.target import WorkerTarget
-from fencepost.gate.workers.time_warp import TimeWarp
 
 FEW_JOBS = JOB_NAMES[:2]  # one job for the fault, and one that must not be affected
 QUIET_S = 1.5  # workers get their usual time and this much more to settle
@@ -39,7 +37,6 @@ MAX_WORKERS_PER_RUN = 5
 LATE_START_S = 10  # the extra time for a worker that starts more slowly than the first one
 BUSY_LOOKS = 50  # a worker on standby also wakes up now and then
 BUSY_LOOK_INTERVAL_S = 0.01
-JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
 ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
 
 
@@ -83,76 +80,6 @@ class WorkerTraits:
     def late_barrier_s(self, lease_s: float) -> float:
         """Like ``barrier_s``, for workers that have missed that barrier."""
         return max(self.barrier_s(lease_s), min(self.settle_s + LATE_START_S, lease_s / 2 - self.usual_s))
-
-
-class WarpedClock(DeploymentClock):
-    """A clock that skips the time in which workers are idle, and moves the clock of the storage along with it.
-
-    It measures the time that was available to the workers: skipped time counts, but waiting for a CPU does not.
-    """
-
-    def __init__(self, target: WorkerTarget, launcher: Launcher) -> None:
-        super().__init__(launcher.directory)
-        self.warp = TimeWarp(launcher.directory)
-        # Setting the shift to zero undoes the shifts of an earlier run, and tells whether the clock can be set at all.
-        self.moves_storage = target.shift_clock(0)
-        self._target = target
-        self._launcher = launcher
-        self.stopwatch = Stopwatch(os.getpid())
-        self._oversleeping_pids: list[int] = []
-
-    def poll(self) -> float:
-        return self.stopwatch.elapsed() + self.warp.skipped_s
-
-    def skip_idle_time(self, waited_s: float, remaining_s: float) -> None:
-        """Jump ahead if everything is idle."""
-        if not self.moves_storage:
-            return
-        servers = self._target.resources.services
-        running = self._running_pids()
-        if self.warp.is_fast_forwarding:
-            oversleeping = [pid for pid in running if pid in self._oversleeping_pids]
-            skipped_ns = self.warp.fast_forward(running, servers, min(waited_s * JUMP_SHARE, remaining_s), oversleeping)
-        else:
-            skipped_ns = self.warp.jump(running, servers)
-        if skipped_ns:
-            self.advance(skipped_ns / 1e9)
-
-    def leap(self, seconds: float) -> None:
-        """Advance the monotonic clock along with the time of day, even if the workers are busy."""
-        self.advance(seconds)
-        self.warp.leap(round(seconds * 1e9))
-
-    @contextlib.contextmanager
-    def fast_forwarding(self) -> Iterator[None]:
-        """Make long jumps within the context."""
-        previous = self.warp.is_fast_forwarding
-        self.warp.is_fast_forwarding = True
-        try:
-            yield
-        finally:
-            self.warp.is_fast_forwarding = previous
-
-    @contextlib.contextmanager
-    def letting_oversleep(self, worker: psutil.Popen) -> Iterator[None]:
-        """Let long jumps pass the ends of this worker's waits within the context."""
-        self._oversleeping_pids.append(worker.pid)
-        try:
-            yield
-        finally:
-            self._oversleeping_pids.remove(worker.pid)
-
-    def poll_interval_s(self) -> float:
-        return self.warp.poll_interval_s()
-
-    def advance(self, seconds: float) -> None:
-        self._target.shift_clock(self.board.clock_offset_ns / 1e9 + seconds)
-        super().advance(seconds)
-
-    def _running_pids(self) -> list[int]:
-        """Return the processes that must be idle before a jump. Those that are suspended or on standby are left out."""
-        alive = [process for process in self._launcher.processes if process.poll() is None]
-        return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
 
 
 class WorkerRun:

@@ -27,6 +27,7 @@ def sample_takeover(target: WorkerTarget, baseline: WorkerBaseline, retries: Ret
         if successor is None:
             raise Unsupported("no successor has started the job")
         held = facts_in(target.rows())
+        run.clock.release(after_s=run.traits.quiet_s)
         wake_worker(run.deployment, successor)
         run.deployment.wait(run.traits.settle_s)
         return Sample(facts_in(target.rows()), frozenset(held))

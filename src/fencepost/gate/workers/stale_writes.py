@@ -15,8 +15,11 @@ repeated with one more of its writes each time, until it stops writing or starts
 Invariants
 ----------
 - The storage is read after each statement, because a retry may soon bring the right result back.
-- The turn of the stale worker takes no time out of the successor's lease, or a correct worker would claim the job
-  again. So the clock is set back before that turn. Both workers are suspended then, and neither sees it go backward.
+- The pause of the successor takes no time out of its lease. Otherwise a correct worker would claim the job again, and
+  a correct queue would refuse the successor's result. So the time of day is held from the start of the successor until
+  it has had the time to store its result. A worker may be waiting for a time of day, so each hold ends.
+- For the same reason, the turn of the stale worker begins a little in the past, and runs up to the time that is held.
+  Both workers are suspended when the clock is set back, and neither sees it go backward.
 """
 
 import signal
@@ -38,13 +41,22 @@ MAX_STALE_WRITES = 3  # such as a heartbeat, the release of the lease, and the n
 
 
 def await_successor(run: WorkerRun, stale: PausedWorker) -> PausedWorker | None:
-    """Suspend a worker at the start of a job. Return the successor that has started the same job, also suspended."""
+    """Suspend a worker at the start of a job. Return the successor that has started the same job, also suspended.
+
+    If there is one, the clock is held, and the caller must release it.
+    """
     delay_s = run.target.config.lease_s + STALE_TURN_S
+    run.clock.hold(after_s=delay_s)
+    run.clock.release(after_s=run.traits.settle_s)
     with run.clock.fast_forwarding():  # a successor may be blocked by a lock of the stale worker
         successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
-    if successor is None and not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
+    if successor:
+        run.clock.hold()
+        return successor
+    run.clock.release()
+    if not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
         post(Topic.GAP, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
-    return successor
+    return None
 
 
 def resume_after_successor(run: WorkerRun, stale: PausedWorker) -> ResultOverwritten | None:
@@ -109,6 +121,7 @@ class Takeover:
             return None
         if run.traits.results.held is None:
             post(Topic.GAP, messages.no_sample_of_takeover(run.target.path))
+            run.clock.release(after_s=run.traits.quiet_s)
             wake_worker(deployment, stale)
             wake_worker(deployment, successor)
             return None
@@ -120,6 +133,7 @@ class Takeover:
         left = run.target.rows()
         self._has_taken_job = not held_facts <= facts_in(left).keys()
         self._has_restarted_job = False
+        run.clock.release(after_s=run.traits.quiet_s)
         self._watch(successor)
         if writer:  # it may hold a lock for which the successor waits
             self._watch(writer)
@@ -149,10 +163,11 @@ class Takeover:
             states.append(rows)
             return self.has_used_all_writes
 
-        run.clock.advance(-STALE_TURN_S)
-        started = run.clock.poll()
+        # If the stale worker renews the successor's lease, as with a heartbeat, that must not end in the past.
+        head_start_s = min(STALE_TURN_S, run.target.config.lease_s / 2)
+        run.clock.advance(-head_start_s)
         writer = wake_until(deployment, stale, follows_last_write, STALE_TURN_S)
-        run.clock.advance(max(0, STALE_TURN_S - (run.clock.poll() - started)))
+        run.clock.advance(head_start_s)
         if self._writes or run.traits.results.change(states[0], states[-1]):
             deployment.history.append(Overwrote(deployment.index_of(stale.process), run.jobs[0]))
         return writer

@@ -104,7 +104,10 @@ def check_together(target: WorkerTarget, baseline: WorkerBaseline, directory: Pa
 
 def _run_together(run: WorkerRun, barrier_s: float) -> WorkerEvidence | None:
     traits = run.traits
+    if barrier_s:
+        run.clock.hold(after_s=barrier_s)  # on a busy machine, the barrier takes longer, but no lease may expire
     workers = run.deployment.start_together(CONCURRENT_WORKERS, barrier_s)
+    run.clock.release()
     # A worker may still crash when all jobs are complete, so do not end this wait early.
     run.deployment.wait(traits.settle_s)
     if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
