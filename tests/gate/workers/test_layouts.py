@@ -2,12 +2,12 @@
 
 import pytest
 
+from fencepost.base.notices import Topic
 from fencepost.findings.kinds import Kind
 from fencepost.gate.results import Reproduction
-from fencepost.gate.runner import Check, Status
-from tests.cli.helpers import written
+from fencepost.gate.runner import Check, Runner, RunnerContext, Status
 from tests.gate.techniques.support import assert_passed, check_source, replace_once
-from tests.gate.workers.check_files import MARKING_WORKER, REDIS_QUEUE, SQLITE_QUEUE, run_fencepost, runner_for
+from tests.gate.workers.check_files import MARKING_WORKER, REDIS_QUEUE, SQLITE_QUEUE, runner_for, write_check_file
 
 pytestmark = pytest.mark.slow
 
@@ -209,38 +209,51 @@ def test_the_reproducer_of_a_worker_with_two_servers_shows_the_bug(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("source", "check", "gap"),
+    ("source", "check", "text", "topic"),
     [
         pytest.param(
             SQLITE_QUEUE + MARKING_WORKER + 'PROMISE = "at most once"',
             "held_up[the start of job a #1]",
             "no other worker took over the job of a paused one",
+            Topic.ADVICE,
             id="no takeover",
         ),
         pytest.param(
             SQLITE_QUEUE + 'connect().execute("CREATE TABLE created_by_the_import (id)")' + LEASING_WORKER_THAT_WAITS,
             "held_up[the start of job a #1]",
             "could not learn how a success is stored after a takeover",
+            Topic.GAP,
             id="no sample of a takeover",
         ),
-        pytest.param(IN_FILES, "held_up[did a #1]", "no stored result tells", id="no result"),
+        pytest.param(IN_FILES, "held_up[did a #1]", "no stored result tells", Topic.ADVICE, id="no result"),
         pytest.param(
             replace_once(IN_FILES, 'file.rename(f"{name}.0.job")', "file.unlink()"),
             "killed[a failed job]",
             "no lasting record of a job that is given up",
+            Topic.ADVICE,
             id="no dead letter",
         ),
-        pytest.param(IN_FILES, "killed[did a #1]", "files whose content Fencepost does not read (*.*.job)", id="files"),
+        pytest.param(
+            IN_FILES,
+            "killed[did a #1]",
+            "files whose content Fencepost does not read (*.*.job)",
+            Topic.ADVICE,
+            id="files",
+        ),
         pytest.param(
             REDIS_QUEUE + "import sqlite3\ndef worker():\n    sqlite3.connect('own.db').execute('CREATE TABLE t (a)')\n"
             "    while job := connect().lpop('jobs'): did(job)\nPROMISE = 'at most once'",
             "stopped[did a #1]",
             "files whose content Fencepost does not read (own.db)",
+            Topic.ADVICE,
             id="SQLite beside a server",
         ),
     ],
 )
-def test_the_last_lines_name_what_was_not_seen(source, check, gap, tmp_path):
-    outcome = run_fencepost(tmp_path, source, "gate", f"mine.py::{check}", "-n1")
-    assert gap in " ".join(outcome.output[outcome.output.rindex("\nmine.py\n") :].split()), outcome.output
-    assert any(gap in line for line in written(tmp_path)["unchecked"])
+def test_the_run_names_what_was_not_seen(source, check, text, topic, tmp_path):
+    notices = []
+    technique, _, part = check.removesuffix("]").partition("[")
+    with Runner(write_check_file(tmp_path, source), context=RunnerContext(on_notice=notices.append)) as runner:
+        runner.run(Check(technique, part))
+    assert [notice.topic for notice in notices if text in notice.text] == [topic]
+    assert topic is Topic.GAP or Topic.GAP not in {notice.topic for notice in notices}

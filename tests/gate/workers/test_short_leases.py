@@ -16,7 +16,8 @@ STALE_SUCCESS = Check("held_up", "the start of job a #1")
 
 SHIPPED_QUEUE = """
 import time
-from fencepost import did, worker as queue
+from fencepost import did
+from fencepost import worker as queue
 
 LEASE_S = 1
 

@@ -20,13 +20,14 @@ from fencepost.gate.runner.protocol import Ready, TechniqueInfo
 from fencepost.gate.runner.suite import Suite, reporting_failed
 from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, TimeLimits
 from fencepost.gate.stats import Stat, Stats
-from fencepost.gate.workers import checks, messages, samples
+from fencepost.gate.workers import checks, gaps, messages, samples
 from fencepost.gate.workers.backlog import check_backlog
 from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline, observe_listener
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
+from fencepost.gate.workers.gaps import Gap, Unchecked
 from fencepost.gate.workers.results import Sample, learn_results
 from fencepost.gate.workers.retries import MAX_ATTEMPTS, Retries, observe_retries
 from fencepost.gate.workers.run import FEW_JOBS
@@ -57,16 +58,18 @@ JOBS_STILL_RETRIED = Stat(
 
 
 @dataclass(frozen=True)
-class _WorkerJob[OutcomeT](ChildJob[OutcomeT | Result]):
-    """Calls a function with the scratch directory. An exception becomes a ``Result``."""
+class _WorkerJob[OutcomeT](ChildJob[OutcomeT | Result | Gap]):
+    """Calls a function with the scratch directory. An exception becomes a ``Result`` or a ``Gap``."""
 
     function: Callable[[Path], OutcomeT]
     check: Check
     target_name: str
 
-    def run(self, workspace: Workspace) -> OutcomeT | Result:
+    def run(self, workspace: Workspace) -> OutcomeT | Result | Gap:
         try:
             return self.function(workspace.scratch)
+        except Unchecked as error:
+            return error.gap
         except Unsupported as error:
             return endings.skipped(error)
         except ConfigError as error:
@@ -101,7 +104,9 @@ class WorkerSuite(Suite):
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
         if self._baseline.unread_files:
-            post(Topic.GAP, messages.unread_files(target.path, self._baseline.unread_files))
+            post(Topic.ADVICE, messages.unread_files(target.path, self._baseline.unread_files))
+        for technique in checks.promised_in_vain(target.config, self._baseline):
+            gaps.technique_without_checks(technique).post(target.path)
         # Learning these takes seconds, so that waits for the first need.
         self._retries: Retries | Result | None = None
         self._knows_results = False
@@ -149,7 +154,7 @@ class WorkerSuite(Suite):
             trial = checks.trial_of_arrival(self._target, self._baseline, check.part)
             return self._run_trials(check, [trial], Stats({ARRIVALS: 1}))
         if self._baseline.only_listens:
-            return Result(Status.SKIPPED, messages.ONLY_LISTENS)
+            return self._skip(gaps.ONLY_LISTENS)
         if checks.needs_results(check):
             if not self._knows_results and (error := self._learn_results(check)):
                 return error
@@ -204,11 +209,16 @@ class WorkerSuite(Suite):
 
     def _name_missing_results(self, check: Check) -> None:
         results = self._baseline.traits.results
+        if check.technique == WorkerEvent.HELD_UP and not self._baseline.may_take_over:
+            if gap := gaps.no_takeover(self._target.config, can_set_clock=self._baseline.can_set_clock):
+                gap.post(self._target.path)
+            else:
+                post(Topic.ADVICE, messages.no_takeover(self._target.path))
         if check.technique == WorkerEvent.HELD_UP and not results.success:
-            post(Topic.GAP, messages.no_result(self._target.path))
+            post(Topic.ADVICE, messages.no_result(self._target.path))
         gives_up = isinstance(self._retries, Retries) and self._retries.gives_up
         if check.part == checks.FAILED_JOB and gives_up and not results.failure_fields:
-            post(Topic.GAP, messages.no_dead_letter(self._target.path))
+            post(Topic.ADVICE, messages.no_dead_letter(self._target.path))
 
     def _check_failing_job(self, check: Check) -> Result | _Failure:
         retries = self._learn_retries(check)
@@ -286,6 +296,18 @@ class WorkerSuite(Suite):
         return confirmation
 
     def _supervise[OutcomeT](self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
+        """Call the function in a process of its own, and again if it leaves a gap that may be due to chance."""
+        outcome = self._supervise_once(function, check)
+        for _ in range(gaps.ATTEMPTS - 1):
+            if isinstance(outcome, Gap) and outcome.may_be_chance:
+                outcome = self._supervise_once(function, check)
+        return self._skip(outcome) if isinstance(outcome, Gap) else outcome
+
+    def _skip(self, gap: Gap) -> Result:
+        gap.post(self._target.path)
+        return Result(Status.SKIPPED, gap.cause)
+
+    def _supervise_once[OutcomeT](self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result | Gap:
         limits = TimeLimits(stall_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)

@@ -7,7 +7,7 @@ much time to pass, which ``time_warp`` skips. ``retries`` learns what the worker
 ``failed_jobs`` checks that. ``results`` learns from ``samples`` how a success is stored, which ``stale_writes`` needs.
 ``clock`` keeps a pause from using up a lease. ``checks`` says which runs make up each check.
 
-``diagnosis`` explains a violation from the ``history`` of the run.
+``diagnosis`` explains a violation from the ``history`` of the run. ``gaps`` lists what makes the verdict ``unknown``.
 
 Each worker process starts in ``bootstrap``. ``script`` writes standalone reproducers, and the code that they share
 with the checks is in ``fencepost.deployment`` and ``fencepost.program``.

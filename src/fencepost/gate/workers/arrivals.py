@@ -17,13 +17,14 @@ from pathlib import Path
 
 import psutil
 
-from fencepost.base.errors import NotApplicable, Unsupported
+from fencepost.base.errors import NotApplicable
 from fencepost.deployment.protocol import JOB_NAMES
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import JobLost, JobOverlooked
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, start_run
 from fencepost.gate.workers.stalls import NEW_JOBS, happens_in_the_end
 from fencepost.gate.workers.target import WorkerTarget
@@ -41,7 +42,10 @@ def check_early_jobs(target: WorkerTarget, baseline: WorkerBaseline, directory: 
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[ENQUEUED], baseline.traits) as run:
         run.arrival = Arrival.EARLY
         worker = run.deployment.start_worker()
-        return _judge(run, FEW_JOBS, [worker], fault=None)
+        evidence = _judge(run, FEW_JOBS, [worker], fault=None)
+    if evidence is None and not run.incomplete_job() and run.guarantee.forbids_loss:
+        gaps.LOST_IN_FIRST_RUN.post(target.path)
+    return evidence
 
 
 def check_idle_workers(target: WorkerTarget, baseline: WorkerBaseline, directory: Path) -> WorkerEvidence | None:
@@ -54,7 +58,7 @@ def check_idle_workers(target: WorkerTarget, baseline: WorkerBaseline, directory
             raise NotApplicable(messages.NEVER_IDLE)
         run.later_jobs = [job for job in concurrent_jobs(baseline) if job != SPARE_JOB]
         if not run.deployment.put_more(*run.later_jobs):
-            raise Unsupported(messages.CANNOT_ENQUEUE_LATER)
+            raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
         return _judge(run, run.later_jobs, workers, fault=None)
 
 
@@ -68,14 +72,14 @@ def check_arrival(target: WorkerTarget, baseline: WorkerBaseline, directory: Pat
         if not worker_events.enqueue_meanwhile(run.deployment, worker, NEW_JOBS[0], run.traits.settle_s):
             if run.deployment.put_more(SPARE_JOB):
                 raise NotApplicable(messages.PRODUCER_IS_LOCKED_OUT)
-            raise Unsupported(messages.CANNOT_ENQUEUE_LATER)
+            raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
         # The pause for the producer may have cost an earlier job its lease, so only the new one is judged.
         return _judge(run, run.later_jobs, [worker.process], WorkerFault(ENQUEUED, worker.failpoint))
 
 
 def _require_second_producer(baseline: WorkerBaseline) -> None:
     if baseline.traits.import_sets_up:
-        raise Unsupported(messages.CANNOT_ENQUEUE_LATER)
+        raise Unchecked(gaps.CANNOT_IMPORT_AGAIN)
 
 
 def _judge(

@@ -3,11 +3,12 @@
 from pathlib import Path
 
 from fencepost.base.errors import Unsupported
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import TOGETHER
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.findings import JobDuplicated, JobLost
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.retries import wait_for_recovery
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
@@ -22,14 +23,15 @@ def check_backlog(target: WorkerTarget, baseline: WorkerBaseline, directory: Pat
     if evidence is None or not isinstance(evidence.problem, JobDuplicated):
         return evidence
     # If the job is duplicated without waiting as well, the backlog is not the cause. That is for ``slow`` to report.
-    return None if _run(target, baseline, new_directory(directory), backlog_s=0) else evidence
+    control = _run(target, baseline, new_directory(directory), backlog_s=0)
+    return None if control and isinstance(control.problem, JobDuplicated) else evidence
 
 
 def _run(target: WorkerTarget, baseline: WorkerBaseline, directory: Path, backlog_s: float) -> WorkerEvidence | None:
     job = baseline.first_job
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[TOGETHER], baseline.traits) as run:
         if not run.clock.moves_storage:
-            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+            raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)
         deployment = run.deployment
         run.age_jobs(backlog_s)
         worker = deployment.start_paused(baseline.first_start, run.traits.usual_s + RECOVERY_S, job_s=0)

@@ -78,6 +78,8 @@ class WorkerBaseline:
     sample: Sample
     unread_files: frozenset[str]
     """See ``WorkerTarget.unread``."""
+    can_set_clock: bool
+    """Whether the clocks of all servers follow those of the workers."""
     duplicate: WorkerEvidence | None = None
     """The evidence for a job that has completed more than once."""
     arrivals: tuple[str, ...] = ()
@@ -103,10 +105,14 @@ class WorkerBaseline:
         return [failpoint.name for failpoint in self.failpoints if failpoint.is_in_job_process]
 
     @property
+    def has_statements(self) -> bool:
+        """Whether any statement was intercepted. Moving or deleting a file counts as one."""
+        return any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
+
+    @property
     def sees_storage(self) -> bool:
         """Whether statements were intercepted, and the worker keeps no other files."""
-        has_statements = any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
-        return has_statements and not self.unread_files
+        return self.has_statements and not self.unread_files
 
     def parts(self, event: WorkerEvent) -> list[str]:
         """Return the parts that the technique of this event checks by default."""
@@ -173,6 +179,7 @@ def _observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: 
         code=frozenset(recorder.code),
         sample=Sample(facts_in(final_rows), recorder.facts_seen()),
         unread_files=target.unread(recorder.files),
+        can_set_clock=run.clock.moves_storage,
         duplicate=duplicate,
         arrivals=recorder.arrivals(),
     )
@@ -196,6 +203,7 @@ def observe_listener(target: WorkerTarget, directory: Path) -> WorkerBaseline:
             code=frozenset(),
             sample=Sample(facts_in(target.rows())),
             unread_files=frozenset(),
+            can_set_clock=run.clock.moves_storage,
             only_listens=True,
         )
 

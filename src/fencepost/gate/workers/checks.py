@@ -7,6 +7,7 @@ from pathlib import Path
 from fencepost.gate.results import Check
 from fencepost.gate.workers.arrivals import check_arrival, check_early_jobs, check_idle_workers
 from fencepost.gate.workers.baseline import WorkerBaseline
+from fencepost.gate.workers.config import WorkerConfig
 from fencepost.gate.workers.events import RAISED, TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failed_jobs import check_first_attempt, check_stale_fetch
@@ -41,6 +42,13 @@ def parts_by_technique(baseline: WorkerBaseline) -> dict[str, list[str]]:
     if baseline.only_listens:
         parts = {technique: [ANY_PART] for technique in parts}
     return parts | {WorkerEvent.ENQUEUED.value: [IDLE_WORKERS, *baseline.arrivals, EARLY_JOBS]}
+
+
+def promised_in_vain(config: WorkerConfig, baseline: WorkerBaseline) -> list[str]:
+    """Return the techniques without any check of which ``PROMISE`` demands something explicitly."""
+    parts = parts_by_technique(baseline)
+    unchecked = [technique for technique in config.named_techniques if not parts[technique]]
+    return [technique for technique in unchecked if technique != WorkerEvent.SLOW or not config.accepts_slow_duplicates]
 
 
 def has_failing_job(check: Check) -> bool:

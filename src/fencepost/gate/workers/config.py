@@ -46,12 +46,16 @@ class WorkerConfig:
 
     guarantees: Mapping[str, Guarantee]
     """``PROMISE``, for each technique."""
+    named_techniques: tuple[str, ...]
+    """The techniques for which ``PROMISE`` has an entry of their own."""
     accepts_slow_duplicates: bool
     """Whether ``PROMISE`` says explicitly that a slow job may run again, so that this deserves no warning."""
     promises_retry: bool
     """Whether ``PROMISE`` says explicitly that a job completes although it has raised. Many queues do not retry."""
     lease_s: float
     """``LEASE_S``: after this time, the job of a dead worker must be available again."""
+    states_lease: bool
+    """Whether the file sets ``LEASE_S``, and so says that its queue has leases."""
     stop_signal: signal.Signals
     """``STOP``: the signal that asks a worker to stop."""
     command_text: str | None
@@ -90,7 +94,15 @@ def read_config(module: ModuleType) -> WorkerConfig:
     accepts_slow_duplicates = isinstance(promise, dict) and promise.get(WorkerEvent.SLOW) == Guarantee.AT_LEAST_ONCE
     promises_retry = isinstance(promise, dict) and RAISED in promise and guarantees[RAISED].forbids_loss
     return WorkerConfig(
-        guarantees, accepts_slow_duplicates, promises_retry, lease_s, stop_signal, command_text, command
+        guarantees=guarantees,
+        named_techniques=tuple(promise) if isinstance(promise, dict) else (),
+        accepts_slow_duplicates=accepts_slow_duplicates,
+        promises_retry=promises_retry,
+        lease_s=lease_s,
+        states_lease=hasattr(module, "LEASE_S"),
+        stop_signal=stop_signal,
+        command_text=command_text,
+        command=command,
     )
 
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import psutil
 
-from fencepost.base.errors import Unsupported
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import RAISED, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import EarlyRetry, JobLost
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.retries import Retries, wait_for_recovery
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
@@ -84,5 +84,5 @@ def _run_until_failure(run: WorkerRun, failing: Failing) -> psutil.Popen:
     run.fail(failing)
     worker = run.deployment.start_worker()
     if not run.deployment.wait(run.traits.usual_s + RECOVERY_S, lambda: not run.deployment.has_failures_due):
-        raise Unsupported(messages.FAILPOINT_NOT_REACHED)
+        raise Unchecked(gaps.JOB_NOT_STARTED)
     return worker

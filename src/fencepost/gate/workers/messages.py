@@ -1,4 +1,4 @@
-"""The wording of the checks of whole workers, apart from their diagnostics."""
+"""The wording of the checks of whole workers, apart from their diagnostics and their ``gaps``."""
 
 import signal
 from collections.abc import Collection
@@ -61,7 +61,6 @@ ADVICE = {
 """The clause that a warning of each kind violates."""
 
 # Why a check is skipped
-DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files or an unsupported driver"
 FILES_NOT_SEEN = "the worker keeps files whose writes are not intercepted"
 FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
 EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
@@ -71,34 +70,22 @@ STARTED_TOO_LATE = (
 )
 ONLY_ONE_WORKER = "only one worker runs at a time: the others exit, or wait without polling"
 NO_OVERLAP = "the workers never competed for jobs: all but one started too late, exited, or were blocked"
-MACHINE_TOO_BUSY = "a job ran twice, but the machine is so busy that a heartbeat may have been late; lower -n"
-CANNOT_RESTART = "the worker exits, and a new one cannot import the check file; create the tables in make()"
 NEVER_IDLE = "the worker exits when it finds no job"
-CANNOT_ENQUEUE_LATER = "put() fails in a second process, or while a worker runs"
 PRODUCER_IS_LOCKED_OUT = "put() fails until the worker continues, as when that holds a lock"
-ONLY_LISTENS = "the worker runs only the jobs that arrive while it is idle; see enqueued"
-CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 
 
 def lease_not_reached(held_s: float, lease_s: float) -> str:
-    return (
-        f"a job ran for {int(held_s):,} s without a duplicate, but the lease is {lease_s:,g} s;"
-        " set LEASE_S to the real lease, shorten that, or raise --effort"
-    )
+    return f"a job ran for {int(held_s):,} s without a duplicate, but the lease is {lease_s:,g} s"
 
 
-def no_takeover(check_file: Path, *, can_set_clock: bool) -> str:
-    remedy = "if one should, set LEASE_S to the real lease" if can_set_clock else "run without --database"
+def busy_machine(job: str) -> str:
+    return f"the slow job {job!r} ran twice, but the machine was so busy that a heartbeat may have been late"
+
+
+def no_takeover(check_file: Path) -> str:
     return (
         f"{check_file.name}: no other worker took over the job of a paused one within three leases,"
-        f" so no stale worker met a successor; {remedy}"
-    )
-
-
-def no_sample_of_takeover(check_file: Path) -> str:
-    return (
-        f"{check_file.name}: Fencepost could not learn how a success is stored after a takeover,"
-        " so it did not check whether a stale worker prevents one"
+        " so no stale worker met a successor; if one should, set LEASE_S to the real lease"
     )
 
 

@@ -10,17 +10,17 @@ from pathlib import Path
 
 import psutil
 
-from fencepost.base.errors import Unsupported
 from fencepost.base.notices import Topic, post
 from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.deployment.protocol import WorkerFailpointKind
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.baseline import Code, WorkerBaseline
 from fencepost.gate.workers.events import RAISED
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.facts import Facts, facts_in
 from fencepost.gate.workers.failing import ALWAYS, Failing, Fate, NextAttempt
 from fencepost.gate.workers.findings import JobBlocked, JobLost
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, WorkerRun, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
@@ -95,11 +95,11 @@ def observe_retries(target: WorkerTarget, baseline: WorkerBaseline, directory: P
         gives_up = observer.run_out_of_attempts(MAX_ATTEMPTS)
         attempts = run.deployment.failures[job]
         if attempts == 0:
-            raise Unsupported(messages.FAILPOINT_NOT_REACHED)
+            raise Unchecked(gaps.JOB_NOT_STARTED)
         if not baseline.unread_files and (names := target.unread(target.files())):  # such as dead letters
-            post(Topic.GAP, messages.unread_files(target.path, names))
+            post(Topic.ADVICE, messages.unread_files(target.path, names))
         if observer.first_exit is not None and observer.first_exit < attempts:
-            post(Topic.GAP, messages.exits_between_attempts(target.path, observer.first_exit))
+            post(Topic.ADVICE, messages.exits_between_attempts(target.path, observer.first_exit))
         return Retries(
             job=job,
             attempts=attempts,
@@ -130,7 +130,7 @@ def wait_for_recovery(run: WorkerRun) -> str | None:
             run.deployment.start_successor(run.target.config.lease_s)
     job = run.wait_for_owed_jobs()
     if job and not run.clock.moves_storage:
-        raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)
     return job
 
 
@@ -192,7 +192,7 @@ class RetryObserver:
         deployment.wait(timeout_s, lambda: has_failed() or self._worker.poll() is not None, self._record)
         if not has_failed() and self._worker.poll() is not None:
             if self._run.traits.import_sets_up:
-                raise Unsupported(messages.CANNOT_RESTART)
+                raise Unchecked(gaps.CANNOT_RESTART)
             if self.first_exit is None:
                 self.first_exit = failures
             self._worker = deployment.start_worker()

@@ -15,7 +15,7 @@ from fencepost.base.host.processes import RunState, process_state
 from fencepost.deployment.controller import JOB_DURATION_S, PausedWorker, ReachedFailpoint
 from fencepost.deployment.launcher import Launcher
 from fencepost.deployment.protocol import JOB_NAMES
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.clock import WarpedClock
 from fencepost.gate.workers.config import Guarantee
@@ -23,6 +23,7 @@ from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, WorkerProblem
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
@@ -128,7 +129,9 @@ class WorkerRun:
         retries_s = (self.failing.times - 1) * self.traits.settle_s if self.failing else 0
         timeout_s = self.traits.usual_s + retries_s + RECOVERY_S
         worker = self.deployment.start_paused(failpoint, timeout_s, job_s, backoffs_s)
-        if worker is None:
+        if worker is None and not self.deployment.starts:
+            raise Unchecked(gaps.JOB_NOT_STARTED)
+        if worker is None:  # which statements a worker sends may depend on timing
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
         if not event.applies_to(worker.failpoint.report, has_server=bool(self.target.servers)):
             raise Unsupported(messages.EVENT_DOES_NOT_APPLY)

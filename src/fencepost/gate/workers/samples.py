@@ -7,14 +7,15 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import gaps
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import WorkerEvent
+from fencepost.gate.workers.events import RAISED, WorkerEvent
 from fencepost.gate.workers.facts import Fact, facts_in
 from fencepost.gate.workers.failing import ALWAYS, Fate
 from fencepost.gate.workers.results import Sample
 from fencepost.gate.workers.retries import Retries, RetryObserver, wait_for_recovery
-from fencepost.gate.workers.run import FEW_JOBS, start_run
+from fencepost.gate.workers.run import FEW_JOBS, new_directory, start_run
 from fencepost.gate.workers.stale_writes import await_successor
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.worker_events import wake_worker
@@ -37,6 +38,17 @@ def sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retrie
     """Let a job succeed at its second attempt."""
     if retries.attempts == 1:
         raise Unsupported("the queue does not retry")
+    if sample := _sample_retry(target, baseline, retries, new_directory(directory)):
+        return sample
+    sample = _sample_retry(target, baseline, retries, new_directory(directory))
+    if sample is None:  # a loss that repeats is for ``raised`` to report
+        raise Unsupported("the job has not completed")
+    if target.config.guarantees[RAISED].forbids_loss:
+        gaps.lost_once_after_failure(retries.job).post(target.path)
+    return sample
+
+
+def _sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path) -> Sample | None:
     seen: set[Fact] = set()
     with start_run(target, directory, [retries.job], Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
         deployment = run.deployment
@@ -45,7 +57,7 @@ def sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retrie
         deployment.start_successor(delay_s=0)
         run.wait_for_retry()
         if wait_for_recovery(run):
-            raise Unsupported("the job has not completed")
+            return None
         deployment.wait(run.traits.quiet_s)
         return Sample(facts_in(target.rows()), frozenset(seen))
 

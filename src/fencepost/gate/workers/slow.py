@@ -8,18 +8,19 @@ with it any heartbeat, as it would in production.
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.deployment.controller import PausedWorker
 from fencepost.deployment.protocol import JobStyle
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.baseline import WorkerBaseline
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import JobDuplicated
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
 BUDGET_S = 15  # the real time in which to get as close to the lease as possible, at an effort of 1
+PROMISED_EFFORT = 3  # the least effort if the file forbids a duplicate, since falling short is then a gap
 ATTEMPTS = 3
 STALL_WINDOW_S = 1  # a stall of the machine this shortly before a second start may have caused it
 
@@ -39,19 +40,31 @@ def check_slow(
 ) -> SlowOutcome:
     """Keep the job that starts at the failpoint ``part`` running, and see whether it also completes elsewhere.
 
-    ``directory`` is an unused scratch directory. Raise ``Unsupported`` or ``ConfigError`` if there can be no verdict.
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
     guarantee = target.config.guarantees[WorkerEvent.SLOW]
+    budget_s = BUDGET_S * max(1, effort, PROMISED_EFFORT if guarantee.forbids_duplicates else 1)
+    has_stalled = False
     for _ in range(ATTEMPTS):
-        with start_run(target, new_directory(directory), FEW_JOBS, guarantee, baseline.traits) as run:
-            worker = run.start_paused(WorkerEvent.SLOW, part)
-            if worker.failpoint.report.job_style is JobStyle.AWAITS_IN_OTHER_LOOP:
-                raise Unsupported(messages.EVENT_LOOP_NOT_SUPPORTED)
-            try:
-                return _prolong_job(run, worker, BUDGET_S * max(1, effort))
-            except _MachineStalled:
-                continue
-    raise ConfigError(messages.MACHINE_TOO_BUSY)
+        try:
+            outcome = _attempt(target, baseline, new_directory(directory), part, budget_s)
+        except _MachineStalled:
+            has_stalled = True
+            continue
+        if has_stalled and outcome.evidence is None and guarantee.forbids_duplicates:
+            gaps.duplicated_once(messages.busy_machine(baseline.first_job)).post(target.path)
+        return outcome
+    raise gaps.slow_job_not_checked(target.config, messages.busy_machine(baseline.first_job), "lower -n")
+
+
+def _attempt(
+    target: WorkerTarget, baseline: WorkerBaseline, directory: Path, part: str, budget_s: float
+) -> SlowOutcome:
+    with start_run(target, directory, FEW_JOBS, target.config.guarantees[WorkerEvent.SLOW], baseline.traits) as run:
+        worker = run.start_paused(WorkerEvent.SLOW, part)
+        if worker.failpoint.report.job_style is JobStyle.AWAITS_IN_OTHER_LOOP:
+            raise gaps.slow_job_not_checked(target.config, messages.EVENT_LOOP_NOT_SUPPORTED, "use that loop here")
+        return _prolong_job(run, worker, budget_s)
 
 
 def _prolong_job(run: WorkerRun, worker: PausedWorker, budget_s: float) -> SlowOutcome:
@@ -63,10 +76,12 @@ def _prolong_job(run: WorkerRun, worker: PausedWorker, budget_s: float) -> SlowO
     now = run.clock.warp.monotonic()
     if not has_restarted:
         if not run.clock.moves_storage:
-            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+            raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)
         lease_s = run.target.config.lease_s
         if now - started < lease_s:
-            raise Unsupported(messages.lease_not_reached(now - started, lease_s))
+            cause = messages.lease_not_reached(now - started, lease_s)
+            remedy = "set LEASE_S to the real lease, shorten that, or raise --effort"
+            raise gaps.slow_job_not_checked(run.target.config, cause, remedy)
         return SlowOutcome(None, now - started)
 
     deployment.resume(worker.failpoint)

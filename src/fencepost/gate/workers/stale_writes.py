@@ -23,14 +23,16 @@ Invariants
 """
 
 import signal
+import time
 
 from fencepost.base.notices import Topic, post
 from fencepost.deployment.controller import PausedWorker, ReachedFailpoint
 from fencepost.deployment.protocol import WorkerFailpointKind
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.facts import Fact, facts_in
 from fencepost.gate.workers.failing import NextAttempt
 from fencepost.gate.workers.findings import ResultDropped, ResultOverwritten
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.records import Overwrote
 from fencepost.gate.workers.run import WorkerRun
 from fencepost.program.worker_events import await_takeover, wake_until, wake_worker
@@ -52,11 +54,9 @@ def await_successor(run: WorkerRun, stale: PausedWorker) -> PausedWorker | None:
         successor = await_takeover(run.deployment, stale, delay_s, run.traits.settle_s + run.traits.recovery_s)
     if successor:
         run.clock.hold()
-        return successor
-    run.clock.release()
-    if not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
-        post(Topic.GAP, messages.no_takeover(run.target.path, can_set_clock=run.clock.moves_storage))
-    return None
+    else:
+        run.clock.release()
+    return successor
 
 
 def resume_after_successor(run: WorkerRun, stale: PausedWorker) -> ResultOverwritten | None:
@@ -115,12 +115,15 @@ class Takeover:
         run = self._run
         deployment = run.deployment
         rows_at_pause = run.target.rows()
+        started = time.monotonic()
         successor = await_successor(run, stale)
         if successor is None:
+            if not stale.failpoint.failures:  # at a later attempt, a queue may give the job up
+                post(Topic.ADVICE, messages.no_takeover(run.target.path))
             wake_worker(deployment, stale)
             return None
         if run.traits.results.held is None:
-            post(Topic.GAP, messages.no_sample_of_takeover(run.target.path))
+            gaps.NO_SAMPLE_OF_TAKEOVER.post(run.target.path)
             run.clock.release(after_s=run.traits.quiet_s)
             wake_worker(deployment, stale)
             wake_worker(deployment, successor)
@@ -139,6 +142,8 @@ class Takeover:
             self._watch(writer)
         if self._has_stored_success or not self._has_completed or left == held:
             return None
+        if not run.clock.moves_storage and time.monotonic() - started >= run.target.config.lease_s:
+            raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)  # nor can it be held, so the successor's lease may have expired
         is_harmful = run.failing is None or run.failing.next_attempt is not NextAttempt.PERHAPS_ENDLESS
         change = run.traits.results.change(held, left)
         return ResultDropped(run.jobs[0], change, is_harmful, writer.failpoint.name if writer else "")

@@ -6,12 +6,12 @@ from typing import Protocol
 
 import psutil
 
-from fencepost.base.errors import Unsupported
 from fencepost.deployment.protocol import JOB_NAMES
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.findings import WorkerStalled
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, WorkerTraits, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
 
@@ -85,7 +85,7 @@ def _reacts_after_backoff(run: WorkerRun, has_reacted: Callable[[], bool]) -> bo
     if run.wait_for_long(has_reacted, BACKOFF_S, BACKOFF_BUDGET_S):
         return True
     if not run.clock.moves_storage:
-        raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)
     waited_s = run.clock.poll() - started
     _leap(run)
     return run.deployment.wait(max(run.traits.settle_s, MIN_BACKOFF_S - waited_s), has_reacted)

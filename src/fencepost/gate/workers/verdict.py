@@ -10,7 +10,7 @@ import psutil
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.deployment.controller import PausedWorker
 from fencepost.deployment.protocol import JOB_NAMES
-from fencepost.gate.workers import messages
+from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, WorkerBaseline
 from fencepost.gate.workers.events import TOGETHER, Pause, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
@@ -26,6 +26,7 @@ from fencepost.gate.workers.findings import (
     WorkerProblem,
     WorkerStalled,
 )
+from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.stale_writes import MAX_STALE_WRITES, Takeover, resume_after_successor
@@ -54,7 +55,7 @@ def check_event(
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
     if part == UNSEEN_STORAGE:
-        raise Unsupported(messages.FILES_NOT_SEEN if baseline.unread_files else messages.DRIVER_NOT_SEEN)
+        raise Unsupported(messages.FILES_NOT_SEEN) if baseline.has_statements else Unchecked(gaps.NO_STATEMENTS)
     guarantee = target.config.guarantees[event]
     follows_fetch = event is WorkerEvent.HELD_UP and part in baseline.fetches
     jobs = (baseline.first_job,) if pause is Pause.UNTIL_TAKEOVER else FEW_JOBS
@@ -239,8 +240,9 @@ class _EventCheck:
             return
         if not run.clock.moves_storage and not self._delay:
             if self._stall or self._stale_action or run.duplicated_job():
+                gaps.CLOCK_CANNOT_BE_SET.post(run.target.path)
                 return  # the fate of the job is undecided, but that must not hide another problem
-            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+            raise Unchecked(gaps.CLOCK_CANNOT_BE_SET)
         if self._worker.process.poll() is None:  # its heartbeat may be what keeps others from taking the job
             worker_events.kill_worker(run.deployment, self._worker, self._config.lease_s)
             self._delay = JobForgotten(job)
