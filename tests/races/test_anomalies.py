@@ -364,10 +364,22 @@ def test_three_actors_in_a_queue_of_locks(clients):
 
 
 @pytest.mark.usefixtures("clients")
-def test_a_missing_commit_gives_a_warning(url):
+def test_a_missing_commit_is_inconclusive(url):
     def handler():
         with closing(psycopg.connect(url)) as connection:
             increment(Client(connection), "ann")
+
+    with pytest.raises(fencepost.Inconclusive, match="returns without committing its writes to account"):
+        fencepost.race(handler, handler)
+
+
+@pytest.mark.usefixtures("clients")
+def test_an_actor_that_only_backs_out_without_a_rollback_gives_a_warning(url):
+    def handler():
+        with closing(psycopg.connect(url)) as connection:
+            update = "UPDATE account SET balance = balance - 100 WHERE id = 1 RETURNING balance"
+            if connection.execute(update).fetchone()[0] >= 0:
+                connection.commit()
 
     with pytest.warns(fencepost.RaceWarning, match="returns without committing its writes"):
         fencepost.race(handler, handler)

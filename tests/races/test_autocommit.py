@@ -75,12 +75,12 @@ def test_a_lock_protects_a_script(clients):
     ["CALL add_and_commit()", "CALL delegate()", f"DO $$ BEGIN {ADD_TAG}; COMMIT; END $$", f"BEGIN; {ADD_TAG}; END"],
 )
 def test_a_statement_that_commits_by_itself_is_not_explored(clients, sql):
-    with pytest.warns(fencepost.RaceWarning, match="not complete: .* possibly commits by itself") as caught:
-        report = clients.race(lambda db, _who: db(sql))
+    with pytest.raises(fencepost.Inconclusive, match=r"not complete: .* possibly commits by itself") as raised:
+        clients.race(lambda db, _who: db(sql))
+    assert sql[:10] in str(raised.value)
+    report = clients.race(lambda db, _who: db(sql), unchecked=["hidden-commit"])
     assert not report.complete
     assert report.preemption_bound is None
-    assert len(caught) == 1
-    assert sql[:10] in str(report)
     assert "budget" not in str(report)
 
 

@@ -39,6 +39,6 @@ def test_a_race_with_parallel_queries_is_not_complete(clients):
             executor.submit(db, "SELECT * FROM price")
             eventually(lambda: actor.has_parallel_requests)
 
-    with pytest.warns(fencepost.RaceWarning, match="not complete: .* actor B runs several statements at once"):
+    with pytest.warns(fencepost.RaceWarning, match="not complete: actor B runs several statements at once"):
         report = clients.race(lambda db, _who: db("SELECT * FROM price"), read_both)
     assert not report.complete

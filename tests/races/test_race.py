@@ -347,8 +347,10 @@ def test_state_in_memory_does_not_hide_a_race(clients):
     with pytest.raises(fencepost.Inconclusive, match=r"only in its first run: .* with reset="):
         clients.race(handler)
     done.clear()
-    with pytest.warns(fencepost.RaceWarning, match="only the first run changed account"):
+    with pytest.raises(fencepost.Inconclusive, match="only the first run changed account"):
         clients.race(reading_handler)
+    done.clear()
+    assert clients.race(reading_handler, unchecked=["account"]).unchecked == ("account",)
     assert found(clients, handler, reset=done.clear).anomaly == "lost update (P4)"
 
 

@@ -242,7 +242,6 @@ def test_an_open_sqlite_connection_may_only_read(race, real, sql):
         db.execute(sql)
 
 
-@pytest.mark.filterwarnings("ignore::fencepost.RaceWarning")  # the actors share these files
 def test_ordinary_code_needs_no_exception(race, real):
     handler = logging.handlers.RotatingFileHandler(real / "events.txt", maxBytes=1, backupCount=1, delay=True)
 

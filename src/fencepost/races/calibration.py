@@ -4,7 +4,9 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import pairwise, permutations
 
-from fencepost.base.text import listed, one_line
+from fencepost.base.text import one_line
+from fencepost.base.verdicts import Weight
+from fencepost.races.doubts import Doubt
 from fencepost.races.executor import Executor
 from fencepost.races.observations import Observation, mirrored
 from fencepost.races.oracle import Order, describe_order
@@ -70,14 +72,15 @@ class Calibration:
                 if divergence := _divergence(first, later):
                     raise not_repeated(divergence, first.execution, later.execution, order=order)
 
-    def warnings(self) -> Iterator[str]:
-        """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
+    def doubts(self) -> Iterator[Doubt]:
+        """Yield a doubt for each write that no race can involve, because it is not repeated or not committed."""
+        observations = [observation for pair in self.pairs.values() for observation in pair]
         later, _ = self.pairs[tuple(self._executor.actors)]
-        if tables := sorted(self._first.changed_tables - later.changed_tables):
-            yield f"only the first run changed {listed(tables)}, so that write was not explored: {REPETITION_HELP}"
+        for table in sorted(self._first.changed_tables - later.changed_tables):
+            text = f"only the first run changed {table}, so that write was not explored: {REPETITION_HELP}"
+            yield Doubt(Weight.GAP, text, subject=table)
         for actor in self._executor.actors:
-            if any(_abandons_writes(observation, actor) for observation, _ in self.pairs.values()):
-                yield f"actor {ACTOR_NAMES[actor]} returns without committing its writes, so no other actor sees them"
+            yield from _doubts_about_commits(actor, observations)
 
     def _repeat(self, order: Order) -> tuple[Observation, Observation]:
         is_first_order = order == tuple(self._executor.actors)
@@ -153,6 +156,19 @@ def has_statements(observation: Observation, actor: int) -> bool:
     return any(step.actor == actor and step.action.request and step.footprint for step in observation.execution.steps)
 
 
-def _abandons_writes(observation: Observation, actor: int) -> bool:
-    statements = statements_of(observation.execution, actor)
-    return observation.error_of(actor) is None and any(each.is_abandoned and each.effects.writes for each in statements)
+def _doubts_about_commits(actor: int, observations: Sequence[Observation]) -> Iterator[Doubt]:
+    """An actor that commits in another order only backs out, as when it finds the last item sold. That is checked."""
+    abandoned: set[str] = set()
+    committed: set[str] = set()
+    for observation in observations:
+        for statement in statements_of(observation.execution, actor):
+            if statement.has_committed_writes:
+                committed.update(statement.effects.written_tables)
+            elif statement.is_abandoned and observation.error_of(actor) is None:
+                abandoned.update(statement.effects.written_tables)
+    for table in sorted(abandoned):
+        text = (
+            f"actor {ACTOR_NAMES[actor]} returns without committing its writes to {table}, so no other actor sees "
+            "them; let it commit or roll back"
+        )
+        yield Doubt(Weight.ADVICE if table in committed else Weight.GAP, text, subject=table)

@@ -33,6 +33,7 @@ class Executor:
         invariant: Invariant | None = None,
         reset: Callable[[], object] | None = None,
         raise_if_refused: Callable[[], None] = lambda: None,
+        after_execution: Callable[[], None] = lambda: None,
     ) -> None:
         self.actors = range(len(hosts))
         self.independence = independence
@@ -44,6 +45,7 @@ class Executor:
         self._invariant = invariant
         self._reset = reset
         self._raise_if_refused = raise_if_refused
+        self._after_execution = after_execution
 
     def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
         """Run an execution for a search, which teaches the independence relation by itself."""
@@ -58,6 +60,8 @@ class Executor:
         except HiddenWait:
             self.restore_everything()
             raise
+        finally:
+            self._after_execution()
         self._raise_if_refused()
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())

@@ -6,13 +6,15 @@ from dataclasses import dataclass
 
 from fencepost.races.calibration import CONNECTION_HELP, Calibration, has_statements, not_repeated
 from fencepost.races.callbacks import Invariant
+from fencepost.races.doubts import Doubt, doubts_about
 from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
 from fencepost.races.notices import note_raised_refusals
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import ExecutionVerdict, InvariantOracle, Oracle, Reason, SerialOracle
 from fencepost.races.pins import format_schedule
-from fencepost.races.reports import Failure, Report
+from fencepost.races.reports import Failure, NoFailure
+from fencepost.races.sharing import Sharing
 from fencepost.races.times import Times
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
 from fencepost.schedules.hosts import Host
@@ -35,18 +37,25 @@ class Options:
     budget: int = DEFAULT_BUDGET
     max_preemptions: int | None = None
     schedule: Schedule | None = None
+    unchecked: Collection[str] = ()
     is_retry: bool = False
     """Whether the second actor retries the first one, and so begins only when that has ended."""
 
 
 def explore(
-    database: Database, hosts: Sequence[Host], options: Options, raise_if_refused: Callable[[], None]
-) -> Report | Failure:
+    database: Database, hosts: Sequence[Host], options: Options, sharing: Sharing, raise_if_refused: Callable[[], None]
+) -> NoFailure | Failure:
     """Explore the actors of these hosts. Raise ``Inconclusive`` if that is impossible. Always restore the database."""
     with database.seed() as seed:
         invariant = Invariant(options.check) if options.check else None
         executor = Executor(
-            seed, hosts, Independence(), invariant=invariant, reset=options.reset, raise_if_refused=raise_if_refused
+            seed,
+            hosts,
+            Independence(),
+            invariant=invariant,
+            reset=options.reset,
+            raise_if_refused=raise_if_refused,
+            after_execution=sharing.end_execution,
         )
         oracle: Oracle
         if invariant:
@@ -54,19 +63,20 @@ def explore(
         else:
             normalizer = Normalizer(seed)
             oracle = SerialOracle(normalizer, executor.observe_serially, options.tolerate, Times(normalizer))
-        explorer = _Explorer(executor, oracle, options)
+        explorer = _Explorer(executor, oracle, options, sharing)
         result = explorer.check_retry() if options.is_retry else explorer.explore()
         executor.require_no_unseen_writes()
         return result
 
 
 class _Explorer:
-    def __init__(self, executor: Executor, oracle: Oracle, options: Options) -> None:
+    def __init__(self, executor: Executor, oracle: Oracle, options: Options, sharing: Sharing) -> None:
         self._executor = executor
         self._oracle = oracle
         self._options = options
+        self._sharing = sharing
 
-    def explore(self) -> Report | Failure:
+    def explore(self) -> NoFailure | Failure:
         calibration = Calibration(self._executor)
         calibration.run()
         for order, (one, other) in calibration.pairs.items():
@@ -85,12 +95,15 @@ class _Explorer:
             calibration.require_steady()
 
         try:
-            return with_restarts(lambda: self._search(serial, list(calibration.warnings())), start_over)
+            return with_restarts(lambda: self._search(serial, list(calibration.doubts())), start_over)
         except Diverged as error:
             raise not_repeated(error, self._executor.latest.execution) from None
 
-    def check_retry(self) -> Report | Failure:
-        """There is only one schedule. The first actor is meant to fail, so it may raise."""
+    def check_retry(self) -> NoFailure | Failure:
+        """There is only one schedule. The first actor is meant to fail, so it may raise.
+
+        The two never overlap, so they cannot race for any state that they share.
+        """
         order = tuple(self._executor.actors)
         observation = self._executor.observe_serially(order)
         self._oracle.calibrate(order, observation, observation)
@@ -98,9 +111,9 @@ class _Explorer:
             return self._explain(failure)
         if not any(has_statements(observation, actor) for actor in order):
             raise Inconclusive(f"the actor never reached the database, even in its retry: {CONNECTION_HELP}")
-        return Report.of(Coverage(schedules=1, is_exhausted=True), refusals={}, masked=[], warnings=[])
+        return NoFailure(coverage=Coverage(schedules=1, is_exhausted=True))
 
-    def _search(self, known: Sequence[Observation], warnings: Sequence[str]) -> Report | Failure:
+    def _search(self, known: Sequence[Observation], doubts: Sequence[Doubt]) -> NoFailure | Failure:
         """The schedules of the ``known`` observations count, but do not run again."""
         executor = self._executor
         options = self._options
@@ -124,8 +137,15 @@ class _Explorer:
                 refusals.update(set(verdict.refused.values()))
             elif failure := self._simplest_confirmed(observation):
                 return self._explain(failure)
-        warnings = [*warnings, *self._oracle.warnings()]
-        return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warnings=warnings)
+        shared = self._sharing.doubts
+        doubts = [*doubts_about(search.coverage), *shared, *doubts, *self._oracle.doubts()]
+        return NoFailure(
+            coverage=search.coverage,
+            doubts=[doubt.given(options.unchecked) for doubt in doubts],
+            refusals=refusals,
+            masked=self._oracle.masked,
+            has_shared_state=bool(shared),
+        )
 
     def _explain(self, failure: Observation) -> Failure:
         from fencepost.races.explanation import explain  # noqa: PLC0415 - slow to import, and most races pass

@@ -11,7 +11,6 @@ from fencepost.base.patching.attributes import patched
 from fencepost.base.patching.builtins import like_builtin
 from fencepost.races.django import as_request, separating_test_clients
 from fencepost.races.helpers import for_actors, works_for_actors
-from fencepost.races.side_channels import noting_side_channels
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.coroutines import SharedLoop, SharedLoopHost
 from fencepost.schedules.hosts import Host
@@ -21,12 +20,7 @@ from fencepost.schedules.hosts import Host
 def hosts_for(actors: Sequence[Callable[[], object]], loop: asyncio.AbstractEventLoop | None) -> Iterator[list[Host]]:
     """Yield a host for each actor. Without a ``loop``, coroutines run on one of Fencepost's own."""
     shared_loop = SharedLoop(loop)
-    with (
-        _noting_sleeps(),
-        noting_side_channels(len(actors)),
-        separating_test_clients(),
-        contextlib.ExitStack() as stack,
-    ):
+    with _noting_sleeps(), separating_test_clients(), contextlib.ExitStack() as stack:
         hosts = [SharedLoopHost(_in_sandbox(as_request(actor)), shared_loop) for actor in actors]
         yield [stack.enter_context(contextlib.closing(host)) for host in hosts]
 

@@ -6,6 +6,8 @@ from enum import Enum, auto
 from itertools import combinations, permutations
 from typing import Protocol
 
+from fencepost.base.verdicts import Weight
+from fencepost.races.doubts import Doubt
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import RAISED, Observation
 from fencepost.races.overwrites import overwrites_in
@@ -57,9 +59,9 @@ class Oracle(Protocol):
         """Take note of two executions of a serial order."""
 
     def scrutinize(self, observation: Observation, catalog: Catalog, /) -> None:
-        """Look for what a mask may hide in an execution. That makes its verdict stricter, or leads to ``warnings``."""
+        """Look for what a mask may hide in an execution. That makes its verdict stricter, or leads to ``doubts``."""
 
-    def warnings(self) -> list[str]:
+    def doubts(self) -> list[Doubt]:
         """Return the reasons to doubt the verdicts on the executions that were scrutinized."""
 
     def verdict(self, observation: Observation) -> ExecutionVerdict: ...
@@ -102,7 +104,7 @@ class InvariantOracle:
     def scrutinize(self, _observation: Observation, _catalog: Catalog, /) -> None:
         """Nothing is masked."""
 
-    def warnings(self) -> list[str]:
+    def doubts(self) -> list[Doubt]:
         return []
 
     def verdict(self, observation: Observation) -> ExecutionVerdict:
@@ -166,14 +168,16 @@ class SerialOracle:
             if overwrite.follows_stale_read:
                 self._overwritten_after_stale_read.add(overwrite.column)
 
-    def warnings(self) -> list[str]:
-        return [
+    def doubts(self) -> list[Doubt]:
+        texts = [
             f"an update of {column.owner}.{column.path} may be lost unnoticed: one actor reads that column, another "
             "changes it, and the first overwrites it, but its values differ from run to run and cannot be compared; "
             "read it under a lock, or state what must hold with check="
             for column in sorted(self._overwritten_after_stale_read)
             if self.normalizer.hides_words_in(column)
         ]
+        # Masks are a limit of the method, and correct code does the same when it replaces a random token.
+        return [Doubt(Weight.ADVICE, text) for text in texts]
 
     def verdict(self, observation: Observation) -> ExecutionVerdict:
         if verdict := _failure_in_any_case(observation):

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import os
+import re
 import sys
 import tempfile
 import tomllib
@@ -18,6 +19,7 @@ from fencepost.postgres_proxy.proxy import PostgresProxy
 from fencepost.sandbox.endpoints import Endpoint
 from fencepost.sandbox.policy import Policy, Resource
 
+BYTECODE_OR_COVERAGE = re.compile(r"/__pycache__(/|$)|/\.coverage(\.[^/]*)?$")
 _PROJECT_FILE = "pyproject.toml"
 
 

@@ -3,24 +3,28 @@
 import asyncio
 import contextlib
 import inspect
+import os
 import threading
 import warnings
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import Terminated, postponing_termination
 from fencepost.base.signatures import signature_of
 from fencepost.base.text import one_line, shorten
+from fencepost.base.verdicts import Verdict, verdict_of
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.races.callbacks import takes_arguments
 from fencepost.races.current import current_database
 from fencepost.races.django import django_database
+from fencepost.races.doubts import describe_gaps
 from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
 from fencepost.races.hosts import awaiting, hosts_for
 from fencepost.races.oracle import Reason
 from fencepost.races.pins import parse_schedule
-from fencepost.races.reports import Failure, Report
+from fencepost.races.reports import Failure, NoFailure, Report
 from fencepost.races.sandbox import RaceSandbox
+from fencepost.races.side_channels import noting_side_channels
 from fencepost.sandbox.policy import Names, Policy
 from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive, Refusal
 from fencepost.storage.database import Database, UncommittedSeed
@@ -48,7 +52,7 @@ class RaceFound(AssertionError):
 
 
 class RaceWarning(UserWarning):
-    """No schedule fails, but there is a reason to doubt that: not all were explored, for instance."""
+    """No schedule fails, but the exploration has met a limit of the method, such as its budget."""
 
     __module__ = "fencepost"
 
@@ -63,6 +67,7 @@ def race(
     max_preemptions: int | None = None,
     schedule: str | None = None,
     loop: asyncio.AbstractEventLoop | None = None,
+    unchecked: Names = (),
     allow_hosts: Names = (),
     allow_paths: Names = (),
     allow_programs: Names = (),
@@ -88,6 +93,8 @@ def race(
         schedule: A schedule to run before all others, as a failure prints it.
         loop: The event loop for coroutines, if they use a pool that belongs to it. It must run in another thread:
             ``await asyncio.to_thread(race, a, b, loop=asyncio.get_running_loop())``.
+        unchecked: What the race may leave unchecked without raising ``Inconclusive``, whose message has the names:
+            shared files, by name, pattern or directory; ``"cache"``; ``"redis"``; ``"hidden-commit"``; and tables.
         allow_hosts: The other servers to which they may connect, as ``HOST``, ``HOST:PORT`` or the path of a socket.
         allow_paths: The other files and directories that they may change. These are not restored.
         allow_programs: The programs that they may start. Nothing confines these.
@@ -97,11 +104,12 @@ def race(
 
     Raises:
         RaceFound: A schedule fails.
-        Inconclusive: The schedules could not be explored, or the code was about to reach something that the test does
-            not own. This says nothing about its correctness.
+        Inconclusive: The schedules could not be explored, the code was about to reach something that the test does
+            not own, or a race may hide in what was not checked, such as a file that the actors share. This says
+            nothing about the code's correctness.
 
     Warns:
-        RaceWarning: Not all schedules were explored, or a write could not take part in any.
+        RaceWarning: The exploration has met a limit, such as its budget.
     """
     __tracebackhide__ = True
     if retry is not None:
@@ -128,24 +136,37 @@ def race(
         budget=budget,
         max_preemptions=max_preemptions,
         schedule=pinned,
+        unchecked=_parse_unchecked(unchecked),
         is_retry=retry is not None,
     )
 
     try:
         with _only_race(), postponing_termination(), _database() as database:
             sandbox = RaceSandbox(Policy.of(allow_hosts, allow_paths, allow_programs))
-            with sandbox.watching(), hosts_for(actors, loop) as hosts:
-                result = explore(database, hosts, options, sandbox.raise_if_refused)
+            with sandbox.watching(), noting_side_channels(len(actors)) as sharing, hosts_for(actors, loop) as hosts:
+                result = explore(database, hosts, options, sharing, sandbox.raise_if_refused)
     except (Inconclusive, UncommittedSeed, ConfigError) as error:
         # Fencepost's own frames would only bury the message. The cause is an exception of an actor, if anything.
         raise Inconclusive(str(error)) from error.__cause__
     except Terminated as error:
         raise Inconclusive(f"the race was stopped by {error}") from None
-    if isinstance(result, Failure):
-        raise _found(result)
-    for message in result.warnings:
+    report = _report_on(result, options.unchecked)
+    for message in report.warnings:
         warnings.warn(message, RaceWarning, stacklevel=2)
-    return result
+    return report
+
+
+def _report_on(result: NoFailure | Failure, unchecked: Collection[str]) -> Report:
+    """Raise unless the verdict is ``valid``."""
+    __tracebackhide__ = True
+    verdict = verdict_of(result.weights)
+    if verdict is Verdict.INVALID:
+        assert isinstance(result, Failure)
+        raise _found(result)
+    assert isinstance(result, NoFailure)
+    if verdict is Verdict.UNKNOWN:
+        raise Inconclusive(describe_gaps(result.doubts, unchecked))
+    return result.report()
 
 
 def _found(failure: Failure) -> RaceFound:
@@ -214,6 +235,13 @@ def _validate_tolerate(tolerate: object) -> None:
         raise TypeError(
             f"tolerate must be a list of members of fencepost.Refusal and of exception classes, not {_shown(tolerate)}"
         )
+
+
+def _parse_unchecked(unchecked: object) -> list[str]:
+    names = list(unchecked) if isinstance(unchecked, Iterable) and not isinstance(unchecked, str) else [unchecked]
+    if not all(isinstance(name, str | os.PathLike) and name for name in names):
+        raise TypeError(f"unchecked must be a list of names or paths, not {_shown(unchecked)}")
+    return list(map(os.fsdecode, names))
 
 
 def _validate_count(name: str, value: object, minimum: int) -> None:

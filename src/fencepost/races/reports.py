@@ -1,34 +1,14 @@
-"""The two results of an exploration: a failure, or a report that there is none."""
+"""The two results of an exploration, a failure or none, and the report that ``race`` makes of the second."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Self
+from dataclasses import dataclass, field
 
-from fencepost.base.text import counted, one_line, shorten
+from fencepost.base.text import counted, one_line
+from fencepost.base.verdicts import Weight
 from fencepost.findings.diagnostics import Diagnostic
+from fencepost.races.doubts import Doubt, describe_request
 from fencepost.races.oracle import Reason, describe_reason
-from fencepost.schedules.executions import ACTOR_NAMES, Action, Gap, Request
 from fencepost.schedules.search import Coverage
-
-REQUEST_WIDTH = 80
-
-_GAPS = {
-    Gap.HIDDEN_COMMIT: (
-        "`{request}` of actor {actor} is one step and possibly commits by itself, so no other actor could run between "
-        "its writes and their commit (send the statements and the COMMIT separately)"
-    ),
-    Gap.PARALLEL_REQUESTS: (
-        "actor {actor} runs several statements at once, which were explored only in the order in which they arrived "
-        "(run them one after the other)"
-    ),
-    Gap.LONG_LOOP: (
-        "the loop of actor {actor} around `{request}` was taken for a wait, so its later rounds were not interleaved "
-        "(let it take fewer rounds)"
-    ),
-    Gap.SHARED_CACHE: "the actors share a cache, whose calls are not steps (`pytest --fencepost` explores them)",
-    Gap.SHARED_REDIS: "the actors share Redis, whose commands are not steps (`pytest --fencepost` explores them)",
-    Gap.SHARED_FILE: "the actors share a file, whose operations are not steps (a check file explores them)",
-}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,6 +19,38 @@ class Failure:
     text: str
     """The diagnostic, laid out."""
 
+    @property
+    def weights(self) -> list[Weight]:
+        return [Weight.BREACH]
+
+
+@dataclass(frozen=True, kw_only=True)
+class NoFailure:
+    """The result of a search in which no schedule fails. Its doubts decide whether that is a pass."""
+
+    coverage: Coverage
+    doubts: Sequence[Doubt] = ()
+    refusals: Mapping[Reason, int] = field(default_factory=dict)
+    masked: Sequence[str] = ()
+    has_shared_state: bool = False
+
+    @property
+    def weights(self) -> list[Weight]:
+        return [doubt.weight for doubt in self.doubts]
+
+    def report(self) -> Report:
+        coverage = self.coverage
+        return Report(
+            schedules=coverage.schedules,
+            complete=coverage.complete and not self.has_shared_state,
+            preemption_bound=None if self.has_shared_state else coverage.preemption_bound,
+            refusals=dict(self.refusals),
+            masked=tuple(map(one_line, self.masked)),
+            polled=describe_request(coverage.polled) if coverage.polled else None,
+            warnings=tuple(one_line(doubt.text) for doubt in self.doubts if not doubt.is_declared),
+            unchecked=tuple(dict.fromkeys(one_line(doubt.subject) for doubt in self.doubts if doubt.is_declared)),
+        )
+
 
 @dataclass(frozen=True, kw_only=True)
 class Report:
@@ -47,7 +59,7 @@ class Report:
     schedules: int
     """The number of schedules that were run."""
     complete: bool
-    """Whether every possible schedule is equivalent to one of those. If not, the first warning says why."""
+    """Whether every possible schedule is equivalent to one of those. If not, ``warnings`` or ``unchecked`` says why."""
     preemption_bound: int | None
     """In an incomplete exploration, all schedules with up to this many preemptions were still covered."""
     refusals: Mapping[Reason, int]
@@ -57,27 +69,15 @@ class Report:
     polled: str | None
     """A statement that an actor repeated in a loop. The loop was taken for a wait, and its rounds not interleaved."""
     warnings: Sequence[str]
-    """The reasons to doubt that there is no race."""
-
-    @classmethod
-    def of(
-        cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warnings: Sequence[str]
-    ) -> Self:
-        if not coverage.complete:
-            warnings = [_incomplete(coverage), *warnings]
-        return cls(
-            schedules=coverage.schedules,
-            complete=coverage.complete,
-            preemption_bound=coverage.preemption_bound,
-            refusals=dict(refusals),
-            masked=tuple(map(one_line, masked)),
-            polled=_describe_request(coverage.polled) if coverage.polled else None,
-            warnings=tuple(map(one_line, warnings)),
-        )
+    """The limits that the exploration has met, such as its budget."""
+    unchecked: Sequence[str]
+    """What was not checked, and is covered by the argument ``unchecked``."""
 
     def __str__(self) -> str:
         parts = [f"complete: no race in {counted(self.schedules, 'schedule')}"] if self.complete else []
         parts += self.warnings
+        if self.unchecked:
+            parts.append(f"not checked, as declared: {', '.join(self.unchecked)}")
         for reason, count in self.refusals.items():
             parts.append(f"{counted(count, 'schedule')} with a clean refusal ({describe_reason(reason)})")
         if self.masked:
@@ -85,22 +85,3 @@ class Report:
         if self.polled:
             parts.append(f"assumes that the loop around `{self.polled}` only waits")
         return "; ".join(parts)
-
-
-def _incomplete(coverage: Coverage) -> str:
-    text = f"not complete: no race in {counted(coverage.schedules, 'schedule')}"
-    if coverage.preemption_bound is not None:
-        text += f", which cover all with up to {counted(coverage.preemption_bound, 'preemption')}"
-    if not coverage.is_exhausted:
-        text += " (raise budget= or max_preemptions= to explore more)"
-    gaps = [_describe_gap(gap, coverage.gaps[gap]) for gap in Gap if gap in coverage.gaps]
-    return f"{text}, but {', and '.join(gaps)}" if gaps else text
-
-
-def _describe_gap(gap: Gap, action: Action) -> str:
-    request = _describe_request(action.request) if action.request else ""
-    return _GAPS[gap].format(actor=ACTOR_NAMES[action.actor], request=request)
-
-
-def _describe_request(request: Request) -> str:
-    return one_line(shorten(request.text, REQUEST_WIDTH))

@@ -10,7 +10,6 @@ import functools
 import logging
 import os
 import posix
-import re
 import socket
 import sqlite3
 import ssl
@@ -29,7 +28,7 @@ from fencepost.base.patching.builtins import audited_frame, like_builtin
 from fencepost.base.private import patched_on_import
 from fencepost.drivers.postgres import Destination
 from fencepost.races.helpers import following_handoffs, works_for_actors
-from fencepost.races.ownership import OwnPostgres, Surroundings, own_databases
+from fencepost.races.ownership import BYTECODE_OR_COVERAGE, OwnPostgres, Surroundings, own_databases
 from fencepost.sandbox.audit import Handlers, Sandbox, full_path, opening_by_full_path, real_path
 from fencepost.sandbox.confinement import Confinement
 from fencepost.sandbox.databases import Authorizer
@@ -48,7 +47,6 @@ _ADVICE = {
     Resource.PATH: "point the code at the test's database or at a temporary directory",
     Resource.PROGRAM: "replace the call with a fake",
 }
-_BYTECODE_OR_COVERAGE = re.compile(r"/__pycache__(/|$)|/\.coverage(\.[^/]*)?$")
 _DESCRIBING_MODULES = ("ctypes.util", "platform", "uuid")
 """These start programs such as ``ldconfig``, which only describe the machine."""
 _SOCKET: Any = next(each for each in socket.SocketType.__subclasses__() if each.__module__ == "socket")
@@ -147,7 +145,7 @@ class RaceSandbox(RunSandbox):
         if self._surroundings.is_temporary(real_path) or super().may_change(real_path):
             return True
         is_cached = sys.pycache_prefix and real_path.startswith(os.path.join(os.path.realpath(sys.pycache_prefix), ""))
-        return bool(is_cached or _BYTECODE_OR_COVERAGE.search(real_path))
+        return bool(is_cached or BYTECODE_OR_COVERAGE.search(real_path))
 
     def check_file(self, real_path: str, verb: str = "writes") -> None:
         if self.applies() and not self.may_change(real_path) and not any(map(_keeps_log, frames_from(audited_frame()))):

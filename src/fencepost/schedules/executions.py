@@ -7,6 +7,7 @@ from itertools import pairwise
 
 from fencepost.base.call_sites import CallSite, CallStack
 from fencepost.base.text import redact
+from fencepost.base.verdicts import Weight
 from fencepost.schedules.footprints import Footprint, Space
 
 ACTOR_NAMES = "ABC"
@@ -73,10 +74,14 @@ class Gap(Enum):
     """An actor has several requests under way, which become steps in the order of their arrival only."""
     LONG_LOOP = auto()
     """A loop is taken for a wait, although there is no other actor for which it could be waiting."""
-    SHARED_CACHE = auto()
-    """The actors share a cache whose calls are no steps. The next two are the same for other stores."""
-    SHARED_REDIS = auto()
-    SHARED_FILE = auto()
+
+    @property
+    def weight(self) -> Weight:
+        match self:
+            case Gap.HIDDEN_COMMIT:  # no schedule has the window in which such code races
+                return Weight.GAP
+            case Gap.PARALLEL_REQUESTS | Gap.LONG_LOOP:  # as with a budget, each statement races, but in fewer orders
+                return Weight.ADVICE
 
 
 @dataclass(slots=True)
