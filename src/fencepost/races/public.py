@@ -7,6 +7,7 @@ import os
 import threading
 import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import Terminated, postponing_termination
@@ -237,7 +238,7 @@ def _validate_tolerate(tolerate: object) -> None:
         )
 
 
-def _parse_unchecked(unchecked: object) -> list[str]:
+def _parse_unchecked(unchecked: Any) -> list[str]:
     names = list(unchecked) if isinstance(unchecked, Iterable) and not isinstance(unchecked, str) else [unchecked]
     if not all(isinstance(name, str | os.PathLike) and name for name in names):
         raise TypeError(f"unchecked must be a list of names or paths, not {_shown(unchecked)}")

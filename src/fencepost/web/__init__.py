@@ -7,7 +7,8 @@ In the processes of pytest:
 - ``plugin`` starts the service and installs the recorder. Django's runner becomes the loop of a pytest session. A
   narrowed run only traces, and records in a second pass.
 - ``adapters`` has the hook of a framework or a queue that sees the request, and that of an ORM, which sees its
-  statements. The test is compiled again, so that its direct calls are seen.
+  statements. Those of the drivers see the writes that bypass it. The test is compiled again, so that its direct calls
+  are seen.
 - ``recording`` forks a checkpoint before the request, and reads all rows before its first write. If the request does
   something new, it becomes a job.
 

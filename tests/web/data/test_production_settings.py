@@ -4,7 +4,7 @@ from types import SimpleNamespace
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.web.data.production_settings import ineffective_settings, parse_settings, shown_value
+from fencepost.web.data.production_settings import ineffective_settings, parse_settings, shown_value, unapplied_settings
 from fencepost.web.data.recordings import OrmName
 
 pytestmark = pytest.mark.unit
@@ -62,7 +62,12 @@ def test_a_setting_that_the_stack_does_not_have_is_a_caveat(monkeypatch):
         "the setting USE_ZT is not among the Django settings of the tests; check its spelling"
     ]
     assert ineffective_settings(settings, OrmName.SQLALCHEMY) == [
-        "the setting ATOMIC_REQUESTS is Django's, and has no effect on SQLAlchemy",
         "the setting USE_TZ has no effect on FastAPI and Starlette",
         "the setting USE_ZT has no effect on FastAPI and Starlette",
     ]
+
+
+@pytest.mark.parametrize("orms", [[], [OrmName.DJANGO], [OrmName.SQLALCHEMY], list(OrmName)])
+def test_a_setting_of_djangos_database_is_unapplied_if_only_sqlalchemy_was_examined(orms):
+    messages = unapplied_settings(["ATOMIC_REQUESTS", "USE_TZ"], orms)
+    assert [message.split()[2] for message in messages] == (["ATOMIC_REQUESTS"] if orms == [OrmName.SQLALCHEMY] else [])

@@ -92,6 +92,7 @@ def test_replays_that_do_less_than_their_tests(project):
     assert outcome.examined == {"POST /take_and_visit", "POST /sell"}
     unwritten = ["writes visits_item in its test, but not when it is replayed on PostgreSQL"]
     assert outcome.obstacles("POST /take_or_visit") == outcome.obstacles("POST /take_and_visit") == unwritten
+    assert any("POST /take_and_visit" in error for error in outcome.report["errors"])  # although it was examined
 
     (obstacle,) = outcome.obstacles("POST /sell")
     assert obstacle.startswith("starts the program /bin/true")
@@ -145,3 +146,16 @@ def test_neither_a_failure_on_postgresql_nor_a_second_bug_goes_unnoticed(project
     assert "affects visits_item.stock, but this affects visits_item.sold" in outcome.summary
     assert "| Item.objects.update(sold=" in outcome.summary
     assert outcome.exit_status == 1
+
+
+@pytest.mark.integration
+def test_an_option_without_effect_is_a_gap_in_a_whole_run(project):
+    counter = project("flask_counter")
+    others = ("killing_the_service", "nothing_of_fencepost_is_imported", "pressing_ctrl_c")
+    counter.edit([("test_counter.py", f"def test_{name}", f"def {name}") for name in others])
+    outcome = counter.run("--fencepost-accept", "-o", "fencepost_users=cook", "--fencepost-setting=AUTOCOMMIT=True")
+    assert outcome.report["errors"] == [
+        "cook in fencepost_users is no table of the database; correct or remove it",
+        "the setting AUTOCOMMIT is Django's, and has no effect on SQLAlchemy; remove it",
+    ]
+    assert outcome.exit_status == 2

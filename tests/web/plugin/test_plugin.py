@@ -29,7 +29,7 @@ def test_an_accepted_finding_passes_until_it_gets_worse(counter):
     assert outcome.exit_status == 1
     assert "only half-done is accepted here, and lost-update is worse" in outcome.output
     assert "--fencepost --fencepost-setting=ATOMIC_REQUESTS=True test_counter.py::test_counting" in outcome.output
-    assert "the setting ATOMIC_REQUESTS is Django's, and has no effect on SQLAlchemy" in outcome.report["caveats"]
+    assert "the setting ATOMIC_REQUESTS is Django's, and has no effect on SQLAlchemy" in outcome.report["caveats"][0]
     last_line = outcome.output.splitlines()[-1]
     assert last_line.startswith("\x1b[31m=")
     assert "1 fencepost finding" in last_line

@@ -93,3 +93,12 @@ def test_a_race_is_found_however_its_write_is_spelled(project, server, database,
         "does not write to the database in any test": ["POST /look"],
         "changes no rows when it is replayed on PostgreSQL": ["POST /idle"],
     }
+
+
+@pytest.mark.integration
+@pytest.mark.usefixtures("django_on_postgres")
+def test_a_statement_that_commits_by_itself_is_a_gap(project):
+    outcome = project("django_routines").run("committing.py")
+    (error,) = outcome.report["errors"]
+    assert error.startswith("POST /script has a statement that possibly commits by itself")
+    assert outcome.exit_status == 2

@@ -30,6 +30,8 @@ STATUSES = {
     obstacles.Mismatch: (2, 0, 0, 0),
     obstacles.FailsAlone: (2, 2, 0, 0),
     obstacles.UnsupportedStack: (2, 2, 0, 2),
+    obstacles.Bypassed: (2, 2, 0, 2),
+    obstacles.HiddenCommit: (2, 2, 0, 2),
     obstacles.WrongTypes: (2, 2, 0, 2),
     obstacles.Aborted: (2, 2, 0, 2),
     obstacles.Unreached: (2, 2, 2, 2),

@@ -68,4 +68,4 @@ def test_a_table_of_users_with_an_unusual_name_can_be_declared(project):
     assert (unaware.exit_status, unaware.summary.count("fencepost_users")) == (0, 1)
     aware = kitchen.run("-k", "taste", "-o", "fencepost_users=cook chef")
     assert contentions(aware) == [("POST /pots/<int:key>/taste", "lost-update", "pot", "two users")]
-    assert aware.report["caveats"] == ["chef in fencepost_users is no table of the database"]
+    assert aware.report["caveats"] == ["chef in fencepost_users is no table of the database; correct or remove it"]

@@ -8,9 +8,10 @@ from fencepost.races.values import error_text
 
 
 class Tolerance(Enum):
-    """When a run may pass in spite of an obstacle."""
+    """When an obstacle is only advice. Otherwise it is a gap, and the run cannot pass."""
 
     ALWAYS = auto()
+    """There is nothing to check, or a budget has left it out."""
     IF_EXAMINED = auto()
     """The same writes were examined in another scenario or request, or the user has accepted the obstacle."""
     IF_ACCEPTED = auto()
@@ -44,6 +45,28 @@ class Unrecorded(Unsuitable):
     code = "unrecorded"
     tolerance = Tolerance.IF_EXAMINED
     remedy = ""  # if there is one, the message has it
+
+
+class Bypassed(Unsuitable):
+    """A unit has written through the driver itself. Other requests cannot vouch for a write that none can replay."""
+
+    code = "bypasses-orm"
+    tolerance = Tolerance.IF_ACCEPTED
+    remedy = "execute that SQL with Django's `connection.cursor().execute()` or SQLAlchemy's `exec_driver_sql()`"
+
+    @classmethod
+    def at(cls, line: str) -> Self:
+        obstacle = cls("writes through a raw connection of the database driver, which cannot be replayed")
+        obstacle.detail = f"at {line}"
+        return obstacle
+
+
+class HiddenCommit(Unsuitable):
+    """A request was replayed, but no schedule has the window in which it would race."""
+
+    code = "hidden-commit"
+    tolerance = Tolerance.IF_ACCEPTED
+    remedy = "send the statements and the COMMIT separately"
 
 
 class Unreached(Unsuitable):

@@ -77,17 +77,15 @@ class Declarations:
         return recording.delivery
 
     def unmatched(self, columns: Mapping[str, Sequence[str]]) -> list[str]:
-        """Return a caveat for each entry that names none of these tables, or none of their columns."""
+        """Return a caveat for each log or statistic that names none of these tables, or none of their columns.
+
+        Such an entry is no gap: it excuses nothing, so all is compared.
+        """
         names = [f"{table}.{column}" for table in columns for column in columns[table]]
         logs = [entry for entry in self.logs if not any(fnmatchcase(table, entry) for table in columns)]
         statistics = [entry for entry in self.statistics if not any(fnmatchcase(name, entry) for name in names)]
         return [
             *(f"{entry} in fencepost_logs is no table of the database" for entry in logs),
-            *(
-                f"{entry} in fencepost_users is no table of the database"
-                for entry in self.users
-                if entry not in columns
-            ),
             *(f"{entry} in fencepost_statistics is no column of the database" for entry in statistics),
         ]
 

@@ -4,7 +4,7 @@ import ast
 import difflib
 import re
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import MASK, add_secret, one_line
@@ -53,13 +53,23 @@ def add_secret_settings(settings: Mapping[str, object]) -> None:
 
 def ineffective_settings(settings: Mapping[str, object], orm: OrmName) -> list[str]:
     """Return a caveat for each setting that may not reach the requests of this ORM, which is in use in this process."""
-    reasons = {name: _why_ineffective(name, orm) for name in settings if name != ISOLATION_LEVEL}
+    reasons = {
+        name: _why_ineffective(name, orm)
+        for name in settings
+        if name not in (ISOLATION_LEVEL, *DJANGO_DATABASE_SETTINGS)
+    }
     return [f"the setting {name} {reason}" for name, reason in reasons.items() if reason]
 
 
+def unapplied_settings(names: Iterable[str], orms: Collection[OrmName]) -> list[str]:
+    """Return a message for each setting that surely has not reached any request, given the ORMs of all of them."""
+    if not orms or OrmName.DJANGO in orms:
+        return []
+    unapplied = [name for name in names if name in DJANGO_DATABASE_SETTINGS]
+    return [f"the setting {name} is Django's, and has no effect on SQLAlchemy; remove it" for name in unapplied]
+
+
 def _why_ineffective(name: str, orm: OrmName) -> str | None:
-    if name in DJANGO_DATABASE_SETTINGS:
-        return None if orm is OrmName.DJANGO else "is Django's, and has no effect on SQLAlchemy"
     if orm is OrmName.DJANGO:
         is_known = hasattr(sys.modules["django.conf"].settings, name)
         return None if is_known else "is not among the Django settings of the tests; check its spelling"

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from fencepost.web.data.edits import Remedy
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.obstacles import Mismatch, NotExamined, Tolerance
+from fencepost.web.data.recordings import OrmName
 from fencepost.web.data.retests import Bug
 from fencepost.web.data.rules import Rule
 from fencepost.web.data.traced import TracedUnit
@@ -284,6 +285,10 @@ class Results:
     edits: Edits = field(default_factory=Edits)
     pairs: Pairs = field(default_factory=Pairs)
     fixes: Fixes = field(default_factory=Fixes)
+    orms: set[OrmName] = field(default_factory=set)
+    """Those of the examined requests."""
+    tables: set[str] = field(default_factory=set)
+    """Those in the databases of the examined requests."""
     checked_invariants: set[str] = field(default_factory=set)
     excused_invariants: dict[str, str] = field(default_factory=dict)
     """The invariants that fail for some request even without a race or a crash, each with an example."""
@@ -339,6 +344,8 @@ class Results:
             self.endpoint(name).add(result)
         self.findings += other.findings
         self.caveats |= other.caveats
+        self.orms |= other.orms
+        self.tables |= other.tables
         self.unfinished += other.unfinished
         self.is_out_of_time |= other.is_out_of_time
         self.omissions |= other.omissions

@@ -29,7 +29,9 @@ from fencepost.web.examiner.obstacles import as_obstacle
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import (
+    hidden_commit_of,
     omission_of,
+    omitted_writes,
     resuming,
     testbed_with,
     usual_testbed,
@@ -103,7 +105,7 @@ class Examination:
                 self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
         result.examined_requests += 1
         result.examined_tests.add(one_line(recording.test))
-        result.examined_writes |= recording.writes
+        result.examined_writes |= recording.writes - omitted_writes(once, part)
         self._results.examined_runs.append(examined_run(once, recording))  # only now, since it vouches for its writes
         yield
         if not explores():
@@ -178,6 +180,8 @@ class Examination:
         testbed = once.testbed
         columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
         self._results.caveats.update(testbed.declarations.unmatched(columns))
+        self._results.tables.update(columns)
+        self._results.orms.add(part.replayer.recording.orm)
         for name in once.results[0].mocked_locks:
             caveat = f"a test has mocked the lock {name}, so the races behind it are only notes; let it use a real one"
             self._results.caveats.add(caveat)
@@ -186,6 +190,9 @@ class Examination:
             self._results.caveats.add(f"{endpoint} fails without a transaction, so it was given one, as in its test")
         if omission := omission_of(once, part):
             self._add_obstacle(part, omission)
+            self._result_of(part).missed_writes |= omitted_writes(once, part)
+        if hidden_commit := hidden_commit_of(once):
+            self._add_obstacle(part, hidden_commit)
         if wrong_types := wrong_types_of(once, self._copy):
             self._add_obstacle(part, wrong_types)
 

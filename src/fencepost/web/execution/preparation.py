@@ -4,12 +4,14 @@ import contextlib
 from collections.abc import Collection, Iterator, Mapping
 
 from fencepost.base.text import listed
+from fencepost.schedules.executions import Gap
 from fencepost.storage.database import GENERATED_IDS, Row
 from fencepost.storage.sql.catalog import Table
-from fencepost.web.data.obstacles import FailsAlone, Mismatch, NotExamined, Unsuitable, WrongTypes
+from fencepost.web.data.obstacles import FailsAlone, HiddenCommit, Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.data.options import Declarations
 from fencepost.web.data.recordings import TableRows
 from fencepost.web.data.units import UnitKind
+from fencepost.web.data.writes import Use
 from fencepost.web.execution.actors import ActorPart
 from fencepost.web.execution.changes import inserted_tables
 from fencepost.web.execution.database.copies import Copy
@@ -98,17 +100,33 @@ def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
 
 def omission_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     """Return an obstacle if a replay does only a part of what the request did in the test."""
+    tables = _omitted_tables(alone, part)
+    if not tables:
+        return None
+    return _caught_failure(alone) or _unwritten(tables)
+
+
+def omitted_writes(alone: RequestRun, part: ActorPart) -> set[Use]:
+    """Return the writes behind that obstacle. They are a gap, unless another request has them examined."""
+    tables = {table.lower() for table in _omitted_tables(alone, part)}
+    return {use for use in part.replayer.recording.writes if use.table.lower() in tables}
+
+
+def _omitted_tables(alone: RequestRun, part: ActorPart) -> frozenset[str]:
     if any(effect.kind is not EffectKind.MAIL for effect in alone.results[0].effects):
-        return None  # the test may have run a task or a function that the replay only records
+        return frozenset()  # the test may have run a task or a function that the replay only records
     recording = part.replayer.recording
     contents = alone.testbed.seed.contents
     created_beforehand = {
         name for name, table in recording.snapshot.tables.items() if contents.get(name) and not table.rows
     }
-    tables = recording.written_tables - _written_tables(alone) - created_beforehand
-    if not tables:
+    return recording.written_tables - _written_tables(alone) - created_beforehand
+
+
+def hidden_commit_of(alone: RequestRun) -> HiddenCommit | None:
+    if Gap.HIDDEN_COMMIT not in alone.execution.gaps:
         return None
-    return _caught_failure(alone) or _unwritten(tables)
+    return HiddenCommit("has a statement that possibly commits by itself, so nothing can race with its writes")
 
 
 def wrong_types_of(alone: RequestRun, copy: Copy) -> WrongTypes | None:

@@ -78,6 +78,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
             has_all_endpoints=not (options.endpoints.only or config.getoption("fencepost_exclude")),
         ),
         functions=options.functions,
+        users=options.declarations.users,
         max_memory_bytes=options.max_memory_bytes,
         revision=config.getoption("fencepost_changed"),
         command=config.stash.get(COMMAND, RunnerCommand()),

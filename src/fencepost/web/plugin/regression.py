@@ -17,7 +17,6 @@ from fencepost.races.public import RaceFound
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.postgres.server import Databases, choose_server
 from fencepost.storage.scratch import scratch_directory
-from fencepost.web.data.findings import Finding
 from fencepost.web.data.options import Options
 from fencepost.web.data.production_settings import parse_settings
 from fencepost.web.data.results import Results
@@ -36,7 +35,7 @@ from fencepost.web.regression.originals import (
     running,
     stand_in_for,
 )
-from fencepost.web.reporting.acceptance import read_entries
+from fencepost.web.reporting.acceptance import Acceptance, read_entries
 from fencepost.web.reporting.report import Report
 
 PLUGIN_NAME = "fencepost-regression"
@@ -90,15 +89,14 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
         workspace = plugin.workspace(replace(options, settings={**options.settings, **own_settings}))
     except ConfigError as error:
         raise Inconclusive(str(error)) from None
-    test.stash[_FIXTURE] = ReplayFixture(originals, workspace, partial(_unaccepted, test.config, options))
+    test.stash[_FIXTURE] = ReplayFixture(originals, workspace, partial(_acceptance_of, test.config, options))
     return test.stash[_FIXTURE]
 
 
-def _unaccepted(config: pytest.Config, options: Options, results: Results) -> list[Finding]:
+def _acceptance_of(config: pytest.Config, options: Options, results: Results) -> Acceptance:
     report_options = report_options_of(config, options)
     entries = read_entries(report_options.accepted_path)
-    report = Report(results=results, scope=scope_of(config), options=report_options, entries=entries)
-    return [finding for finding in results.findings if not report.acceptance.accepts(finding)]
+    return Report(results=results, scope=scope_of(config), options=report_options, entries=entries).acceptance
 
 
 class RegressionTests:

@@ -17,6 +17,7 @@ from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.display import Display
 from fencepost.web.data.channel import Channel
 from fencepost.web.data.jobs import Collect, Goal, TestsEnded
+from fencepost.web.data.production_settings import unapplied_settings
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import UnitKind
 from fencepost.web.plugin.base_revision.inquiry import ask_base
@@ -156,7 +157,10 @@ class ReportingHooks:
         for path in self._options.functions:
             if f"{UnitKind.FUNCTION} {path}" not in known and self._options.revision is None:
                 unmatched.append(f"no test writes by calling {path} of fencepost_functions itself; check the path")
-        return unmatched
+        for table in self._options.users:
+            if results.tables and table not in results.tables:
+                unmatched.append(f"{table} in fencepost_users is no table of the database; correct or remove it")
+        return unmatched + unapplied_settings(self._options.settings, results.orms)
 
 
 class _Stream:

@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable, Iterator
 
 from fencepost.base.patching.imports import ModulePatch
+from fencepost.web.adapters.direct.drivers import Observe, driver_hooks
 from fencepost.web.adapters.frameworks import django as django_requests
 from fencepost.web.adapters.frameworks import flask, starlette
 from fencepost.web.adapters.orms import django as django_orm
@@ -18,9 +19,9 @@ from fencepost.web.recording.traces import RequestTrace
 
 
 def hooks_for(
-    record: Record, trace: Trace, current_trace: Callable[[], RequestTrace | None]
+    record: Record, trace: Trace, observe: Observe, current_trace: Callable[[], RequestTrace | None]
 ) -> Iterator[tuple[str, ModulePatch]]:
-    """Yield the hooks into the frameworks, the queues, the ORMs and the clients of Redis, each with its module."""
+    """Yield the hooks into the frameworks, the queues, the ORMs, their drivers and Redis, each with its module."""
     for framework in (django_requests, flask, starlette):
         yield framework.MODULE, functools.partial(framework.hook, record)
     for adapter in (commands, *QUEUES):
@@ -28,6 +29,7 @@ def hooks_for(
             yield module, functools.partial(adapter.hook, record)
     for orm in (django_orm, sqlalchemy):
         yield orm.MODULE, functools.partial(orm.hook, trace)
+    yield from driver_hooks(observe)
     for module in redis.MODULES:
         yield module, functools.partial(redis.hook, current_trace)
 

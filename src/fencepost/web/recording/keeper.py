@@ -174,6 +174,8 @@ class Keeper:
         result.writing_requests += 1
         result.writing_tests.add(one_line(unit.test))
         result.discovered = request.discovered
+        if trace.bypass is not None:
+            result.add_obstacle(trace.bypass)
         if not trace.wants_snapshot and trace.obstacle is None:
             return False
         try:

@@ -11,19 +11,23 @@ from typing import Any
 
 import pytest
 
+from fencepost.base.callers import calling_line
+from fencepost.base.patching.builtins import audit_hook
 from fencepost.base.patching.imports import ModulePatch
 from fencepost.base.private import UnsupportedRelease, patched_on_import
 from fencepost.races.values import error_text
 from fencepost.storage.sql.summary import summarize
 from fencepost.web.adapters.direct import django_views, named
 from fencepost.web.adapters.direct.callees import Owner
+from fencepost.web.adapters.direct.drivers import DriverCall
 from fencepost.web.adapters.direct.rewriting import CallWatch
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.orms.sqlalchemy_sessions import UnflushedChanges, noticing_set_up
-from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.data.obstacles import Aborted, Bypassed, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.data.recordings import OrmName, without_operation
 from fencepost.web.data.results import Results
 from fencepost.web.data.units import Ending, Intent, Unit, UnitKind
+from fencepost.web.recording.bypasses import CONNECT_EVENTS, Bypasses, writes_of
 from fencepost.web.recording.discovery import Discovery
 from fencepost.web.recording.handoffs import Handoffs
 from fencepost.web.recording.hooks import hooks_for, is_orm_imported
@@ -67,6 +71,7 @@ class Recorder:
         self._active: dict[RequestTrace, Unit] = {}
         self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._handoffs = Handoffs(self._own_trace.get)
+        self._bypasses = Bypasses()
         self._ordinals: Counter[str] = Counter()
         self._views = django_views.DirectViews(self.record, lambda: self.test_file)
         self._discovery = Discovery(self.record, self._views)
@@ -78,7 +83,8 @@ class Recorder:
         """Hook into the libraries and the named functions, whenever they are imported."""
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._handoffs.followed())
-            for module, hook in hooks_for(self.record, self.trace, self._current_trace):
+            stack.enter_context(audit_hook(self._bypasses.note_connect, CONNECT_EVENTS))
+            for module, hook in hooks_for(self.record, self.trace, self._observe, self._current_trace):
                 stack.enter_context(self._hooked(module, hook))
             stack.enter_context(self._hooked(django_views.MODULE, self._views.hook))
             for path in self._functions:
@@ -126,7 +132,8 @@ class Recorder:
         with self._reporting_failure(None):
             is_write = getpid() == self._pid and summarize(statement.sql, statement.dialect).may_write
             if is_write and (stray := self._stray_trace(is_within_unit=current is not None)):
-                self._list_as_unexamined(stray, statement)
+                stray.add(statement)
+                self._list_as_unexamined(stray)
         if current is None:
             return
         for trace in current.with_outer:
@@ -134,6 +141,22 @@ class Recorder:
                 trace.add(statement, is_own=trace is current)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = InternalFailure.of(error)
+
+    def _observe(self, call: DriverCall) -> None:
+        """Take note of a call of a driver if it writes for the application, and the ORM knows nothing of it."""
+        if getpid() != self._pid or not self._bypasses.is_bypass(call) or self.is_between_tests:
+            return
+        current = self._current_trace()
+        with self._reporting_failure(None):
+            writes = writes_of(call, current.writing_functions if current else None)
+            if not writes:
+                return
+            bypass = Bypassed.at(calling_line())
+            if stray := self._stray_trace(is_within_unit=current is not None):
+                stray.add_bypass(writes, bypass)
+                self._list_as_unexamined(stray)
+            for trace in current.with_outer if current else ():
+                trace.add_bypass(writes, bypass, is_own=trace is current)
 
     def _stray_trace(self, *, is_within_unit: bool) -> RequestTrace | None:
         """Return a trace with an obstacle if the caller writes for the application, but no checkpoint covers that."""
@@ -147,12 +170,11 @@ class Recorder:
         is_in_test = origin is None and not self.is_in_fixture and not self.is_between_tests
         return trace_of_function(self.test_file) if is_in_test else None
 
-    def _list_as_unexamined(self, stray: RequestTrace, statement: OrmStatement) -> None:
+    def _list_as_unexamined(self, stray: RequestTrace) -> None:
         """Record the obstacle of a stray write. Otherwise the summary would call all endpoints examined."""
         endpoint = str(stray.ended_as)
         obstacle = stray.obstacle
         assert obstacle is not None
-        stray.add(statement)
         if not stray.writes:  # it has only saved a session
             return
         if stray.discovered and not stray.is_arrangement:

@@ -13,7 +13,7 @@ from fencepost.storage.sql.dialects import POSTGRES
 from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
 from fencepost.web.adapters.orms.base import OrmStatement
 from fencepost.web.adapters.stacks import request_stack
-from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.data.obstacles import Bypassed, NotExamined, UnsupportedStack
 from fencepost.web.data.recordings import SESSION_TABLES, OrmName, RedisKey, Snapshot
 from fencepost.web.data.units import FunctionName, Outcome
 from fencepost.web.data.writes import ANY_COLUMN, Assignment, Use, assigned_columns
@@ -41,6 +41,8 @@ class RequestTrace:
         self.snapshot: Snapshot | None = None
         self.wants_snapshot = True
         self.obstacle: NotExamined | None = None
+        self.bypass: Bypassed | None = None
+        """Its first write that has bypassed the ORM."""
         self.discovered: FunctionName | None = None
         self.earlier: set[RequestTrace] = set()
         """The units of its test that it may follow: those that had been kept when it began."""
@@ -70,8 +72,8 @@ class RequestTrace:
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES
-        self._writing_functions: dict[Hashable, set[str]] = {}
-        """The names of the SQL functions that may write, by database."""
+        self.writing_functions: dict[Hashable, set[str]] = {}
+        """The names of the SQL functions that may write, by database or by connection."""
 
     @property
     def with_outer(self) -> list[RequestTrace]:
@@ -140,7 +142,7 @@ class RequestTrace:
         """Take note of a statement before it is executed. It is not its own if a unit within this one executes it."""
         accesses = self._accesses_of(statement)
         stack = request_stack()
-        own_stack = tuple(dropwhile(lambda site: (site.path, site.function) in self._callers, reversed(stack)))[::-1]
+        own_stack = self._own_part_of(stack)
         self._locks.update(Use(verb, table, own_stack) for verb, table in _locks_of(statement, accesses))
         if not accesses:
             return
@@ -160,6 +162,18 @@ class RequestTrace:
             )
         self._note_write(statement)
 
+    def add_bypass(self, writes: Iterable[TableAccess], bypass: Bypassed, *, is_own: bool = True) -> None:
+        """Take note of a write that bypasses the ORM.
+
+        If the unit has written before, there is a snapshot, and its replays may still find a race in the other writes.
+        """
+        self.bypass = self.bypass or bypass
+        if not self.writes:
+            stack = self._own_part_of(request_stack())
+            self._uses.update(Use(verb, table, stack) for verb, table in writes)
+            self.obstacle = self.obstacle or bypass
+        self.has_own_writes |= is_own
+
     def add_unflushed(self, changes: Iterable[TableAccess]) -> None:
         """Take note of the changes that the unit has left in a session. They count after ``note_flush``."""
         self._unflushed.update(changes)
@@ -176,6 +190,9 @@ class RequestTrace:
         self.has_own_writes = True
         self._note_database(statement)
         self._note_write(statement)
+
+    def _own_part_of(self, stack: CallStack) -> CallStack:
+        return tuple(dropwhile(lambda site: (site.path, site.function) in self._callers, reversed(stack)))[::-1]
 
     def _note_database(self, statement: OrmStatement) -> None:
         self._databases.add((statement.orm, statement.database))
@@ -208,13 +225,13 @@ class RequestTrace:
 
     def _writing_functions_of(self, statement: OrmStatement) -> set[str]:
         """Return the SQL functions that may write. They are read for each request, since any test may define some."""
-        if statement.database not in self._writing_functions:
+        if statement.database not in self.writing_functions:
             try:
                 functions = read_functions(statement.connection)
             except Exception:  # noqa: BLE001 - the transaction has failed, so the statement is about to fail, too
                 return set()
-            self._writing_functions[statement.database] = writing_functions(functions)
-        return self._writing_functions[statement.database]
+            self.writing_functions[statement.database] = writing_functions(functions)
+        return self.writing_functions[statement.database]
 
     def _mixture(self) -> UnsupportedStack | None:
         if len({orm for orm, _ in self._databases}) > 1:

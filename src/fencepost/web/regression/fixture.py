@@ -4,7 +4,9 @@ import contextlib
 import warnings
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from typing import Protocol
 
+from fencepost.base.verdicts import Verdict, Weight, verdict_of
 from fencepost.findings import styles
 from fencepost.findings.layout import Remark, diagnostic_lines, help_remark
 from fencepost.races.current import using
@@ -13,9 +15,9 @@ from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
 from fencepost.web.data.findings import Finding
-from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable
+from fencepost.web.data.obstacles import NotExamined, Unsuitable
 from fencepost.web.data.recordings import WITH_ERRORS, without_operation
-from fencepost.web.data.results import Results
+from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.execution.actors import ActorPart, Relay, SharedState
 from fencepost.web.execution.database.copies import Copy
 from fencepost.web.execution.preparation import obstacle_of, usual_testbed
@@ -36,6 +38,14 @@ from fencepost.web.scenarios.rivals.recreation import contention_again
 from fencepost.web.scenarios.rivals.rival import RivalKind
 
 
+class Acceptance(Protocol):
+    """What the file of accepted findings makes of some results."""
+
+    def accepts(self, finding: Finding) -> bool: ...
+
+    def blocked_endpoints(self) -> dict[str, EndpointResult]: ...
+
+
 class ReplayFixture:
     """The requests that the original test has made, and a copy of its database.
 
@@ -44,13 +54,13 @@ class ReplayFixture:
     """
 
     def __init__(
-        self, originals: Sequence[OriginalRun], workspace: Workspace, unaccepted: Callable[[Results], list[Finding]]
+        self, originals: Sequence[OriginalRun], workspace: Workspace, acceptance_of: Callable[[Results], Acceptance]
     ) -> None:
         self.dispatcher = Dispatcher()
         self._original = originals[0]
         self._originals = {original.test: original for original in originals}
         self._workspace = workspace
-        self._unaccepted = unaccepted
+        self._acceptance_of = acceptance_of
         self._replayers: dict[Checkpoint, Replayer] = {}
         self._prepared: tuple[Copy, Testbed] | None = None
         self._usual_effects: set[str] = set()
@@ -167,7 +177,8 @@ class ReplayFixture:
         """Take the requests of this test through the scenarios of ``pytest --fencepost``, and fail on a new error.
 
         An unhandled exception counts as an error, and so does a deadlock with another request of the original test.
-        An accepted finding does not. Call this last, since it replaces the rows of the copy.
+        An accepted finding does not. An obstacle that would keep the plugin from passing raises ``Inconclusive``. Call
+        this last, since it replaces the rows of the copy.
 
         Args:
             known: The errors to tolerate: ``race on X``, ``crash on X``, ``exception on X`` or
@@ -175,17 +186,19 @@ class ReplayFixture:
         """
         __tracebackhide__ = True
         results = self._reexamine()
-        for finding in self._unaccepted(results):
-            if speaks_against_fix(finding) and name_of_error(finding) not in known:
-                diagnostic = replace(finding.diagnostic, timeline=finding.short_timeline)
-                hint = f"if this error is not new, add {quoted(name_of_error(finding))} to examine(known=[...])"
-                remarks = [Remark("note", note) for note in (*diagnostic.notes, hint)]
-                remarks.append(help_remark(diagnostic))
-                raise AssertionError(styles.plain(diagnostic_lines(diagnostic, remarks=remarks)))
+        acceptance = self._acceptance_of(results)
+        errors = [each for each in results.findings if speaks_against_fix(each) and not acceptance.accepts(each)]
+        breaches = [finding for finding in errors if name_of_error(finding) not in known]
+        gaps = [(name, each) for name, result in acceptance.blocked_endpoints().items() for each in result.obstacles]
+        verdict = verdict_of([*(Weight.BREACH for _ in breaches), *(Weight.GAP for _ in gaps)])
+        if verdict is Verdict.INVALID:
+            raise _new_error(breaches[0])
+        if verdict is Verdict.UNKNOWN:
+            endpoint, obstacle = gaps[0]
+            remedies = filter(None, [obstacle.remedy, "`pytest --fencepost --fencepost-accept` accepts an obstacle"])
+            raise Inconclusive("; ".join([f"{endpoint} {obstacle.text}", *remedies]))
         for endpoint, result in results.endpoints.items():
             for obstacle in result.obstacles:
-                if isinstance(obstacle, Aborted | InternalFailure):
-                    raise inconclusive(endpoint, obstacle)
                 if not isinstance(obstacle, Unsuitable):
                     warnings.warn(f"{endpoint} {obstacle}", RaceWarning, stacklevel=2)
 
@@ -303,6 +316,14 @@ class ReplayFixture:
         if self._prepared is None:
             raise Inconclusive("there is no database yet: call fencepost_replay.request() first")
         return self._prepared
+
+
+def _new_error(finding: Finding) -> AssertionError:
+    diagnostic = replace(finding.diagnostic, timeline=finding.short_timeline)
+    hint = f"if this error is not new, add {quoted(name_of_error(finding))} to examine(known=[...])"
+    remarks = [Remark("note", note) for note in (*diagnostic.notes, hint)]
+    remarks.append(help_remark(diagnostic))
+    return AssertionError(styles.plain(diagnostic_lines(diagnostic, remarks=remarks)))
 
 
 class _RequestByRoute(RequestActor):

@@ -2,7 +2,7 @@
 
 import math
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -64,6 +64,8 @@ class ReportOptions:
     effort: Effort = field(default_factory=Effort)
     functions: Sequence[str] = ()
     """The value of ``fencepost_functions``."""
+    users: Collection[str] = ()
+    """The value of ``fencepost_users``."""
     max_memory_bytes: float = math.inf
     revision: str | None = None
     """The value of ``--fencepost-changed``."""
@@ -85,7 +87,7 @@ class Report:
     errors: Sequence[str] = ()
     """What has gone wrong after the examination."""
     unmatched: Sequence[str] = ()
-    """A message for each name that the user wants examined, but that the whole suite does not have."""
+    """A message for each name or setting that the user wants examined, but that the whole suite has no use for."""
     setup_advice: str = ""
     """What may be the reason if no test has run."""
     answers_of_base: Mapping[Harm, Answer] = field(default_factory=dict)

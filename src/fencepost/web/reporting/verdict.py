@@ -1,7 +1,7 @@
 """Decides the exit status of a run. Nothing else does, and no message has a part in it.
 
-A run passes only if it has no new finding and no ``Doubt``. A search that has used up its budget raises no doubt, since
-it has run as planned. Whether an obstacle does is the ``Tolerance`` of its class.
+A new finding is a breach, and each ``Doubt`` is a gap. An obstacle's ``Tolerance`` says whether it raises one.
+All else is advice: notes, caveats, skipped scenarios, what is accepted, and a search that has used up its budget.
 """
 
 from collections import Counter
@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 from functools import cached_property
 
+from fencepost.base.verdicts import Verdict, Weight, verdict_of
 from fencepost.web.data.obstacles import NotExamined, Unsuitable, WrongTypes
 from fencepost.web.data.results import EndpointResult, Results
 from fencepost.web.reporting.coverage import by_obstacle
@@ -77,7 +78,7 @@ def _breakdown(endpoints: Endpoints, kind: type[NotExamined]) -> Breakdown:
 
 
 class Status(StrEnum):
-    """The verdict of a run. The values are public."""
+    """The plugin's words for a ``Verdict``. The values are public."""
 
     PASSED = "passed"
     FAILED = "failed"
@@ -85,11 +86,14 @@ class Status(StrEnum):
 
     @property
     def exit_status(self) -> int:
-        return {Status.PASSED: 0, Status.FAILED: 1, Status.UNKNOWN: 2}[self]
+        return next(verdict for verdict, status in _STATUSES.items() if status is self).exit_status
+
+
+_STATUSES = {Verdict.VALID: Status.PASSED, Verdict.INVALID: Status.FAILED, Verdict.UNKNOWN: Status.UNKNOWN}
 
 
 class Doubt(Enum):
-    """Why a run cannot pass, even without a finding. The deeper causes come first."""
+    """A gap: why a run cannot pass, even without a finding. The deeper causes come first."""
 
     OWN_FAILURE = auto()
     BREAKDOWN = auto()
@@ -117,9 +121,10 @@ class PluginVerdict:
 
     @property
     def status(self) -> Status:
-        if self.has_new_findings and Doubt.BREAKDOWN not in self.doubts:
-            return Status.FAILED
-        return Status.UNKNOWN if self.doubts else Status.PASSED
+        weights = [Weight.GAP for _ in self.doubts]
+        if self.has_new_findings:  # after a breakdown, the copy may be what has caused them
+            weights.append(Weight.GAP if self.breakdown else Weight.BREACH)
+        return _STATUSES[verdict_of(weights)]
 
     @cached_property
     def doubts(self) -> list[Doubt]:

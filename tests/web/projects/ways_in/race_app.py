@@ -1,4 +1,4 @@
-"""Exits with 1 if ``fencepost.race`` finds a race, and prints its outcome as JSON in the last line."""
+"""Exits with 1 if ``fencepost.race`` finds a race, or 2 if it cannot tell. The last line is its outcome as JSON."""
 
 import json
 import sys
@@ -17,4 +17,8 @@ with storage.seeded_engine() as engine:
         print(error)
         print(json.dumps({"kinds": [error.diagnostic.kind], "is_complete": False}))
         sys.exit(1)
+    except fencepost.Inconclusive as error:
+        print(error)
+        print(json.dumps({"kinds": [], "is_complete": False}))
+        sys.exit(2)
     print(json.dumps({"kinds": [], "is_complete": report.complete}))

@@ -2,7 +2,9 @@
 
 import contextlib
 from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextvars import ContextVar
 from dataclasses import dataclass, field
+from string.templatelib import Template
 from typing import Any, Protocol
 
 from fencepost.base.call_sites import CallStack
@@ -12,6 +14,9 @@ from fencepost.web.data.recordings import OrmName, Snapshot
 from fencepost.web.data.schemas import OrmSchema
 
 MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"
+
+is_orm_executing: ContextVar[bool] = ContextVar("is_orm_executing", default=False)
+"""Whether the driver's calls are those for a statement of the ORM, which is traced, or Fencepost's own."""
 
 
 class RowGone(Exception):
@@ -93,6 +98,15 @@ class Redirection(Protocol):
 
     def require_copy(self) -> None:
         """Raise ``NotExamined`` if the replay has tried to bypass the copy."""
+
+
+def text_of(sql: Any, cursor: Any) -> str:
+    """Return a statement as text. PostgreSQL's drivers also take bytes, templates, and the objects of their ``sql``."""
+    if isinstance(sql, Template):
+        return "value".join(sql.strings)
+    if isinstance(sql, bytes):
+        return sql.decode(errors="replace")
+    return str(sql.as_string(cursor) if hasattr(sql, "as_string") else sql)
 
 
 @contextlib.contextmanager

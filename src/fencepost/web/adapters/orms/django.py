@@ -9,7 +9,15 @@ from typing import Any
 from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.web.adapters import django_private
 from fencepost.web.adapters.django_private import django_module
-from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
+from fencepost.web.adapters.orms.base import (
+    MISSES_COPY,
+    Address,
+    BeforeStatement,
+    OrmStatement,
+    Trace,
+    is_orm_executing,
+    text_of,
+)
 from fencepost.web.adapters.orms.django_tables import create_tables
 from fencepost.web.adapters.stacks import calling_frames, request_stack, tracking_awaits
 from fencepost.web.data.obstacles import NotExamined, UnsupportedStack
@@ -30,8 +38,9 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
     def tracing(execute: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(execute)
         def traced(cursor: Any, sql: Any, *arguments: Any) -> Any:
-            trace(_statement(cursor.db, _text_of(sql, cursor)))
-            return execute(cursor, sql, *arguments)
+            with is_orm_executing.set(True):
+                trace(_statement(cursor.db, text_of(sql, cursor.cursor)))
+                return execute(cursor, sql, *arguments)
 
         return traced
 
@@ -41,8 +50,9 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
 
     @functools.wraps(call)
     def traced_call(cursor: Any, procname: Any, *arguments: Any, **options: Any) -> Any:
-        trace(_statement(cursor.db, f"SELECT {_text_of(procname, cursor)}()"))
-        return call(cursor, procname, *arguments, **options)
+        with is_orm_executing.set(True):
+            trace(_statement(cursor.db, f"SELECT {text_of(procname, cursor.cursor)}()"))
+            return call(cursor, procname, *arguments, **options)
 
     with contextlib.ExitStack() as stack:
         for name in django_private.DRIVER_CALLS:
@@ -63,15 +73,6 @@ def _statement(wrapper: Any, sql: str) -> OrmStatement:
         obstacle=None if is_default else _other_database(wrapper.alias),
         is_for_update=lambda: django_private.runs_select_for_update(calling_frames()),
     )
-
-
-def _text_of(sql: Any, cursor: Any) -> str:
-    """Return a statement as text. PostgreSQL's drivers also take bytes, and the objects of their module ``sql``."""
-    if isinstance(sql, bytes):
-        return sql.decode(errors="replace")
-    if hasattr(sql, "as_string"):
-        return str(sql.as_string(cursor.cursor))
-    return str(sql)
 
 
 class DjangoRedirection:

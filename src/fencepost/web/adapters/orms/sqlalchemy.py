@@ -4,12 +4,19 @@ import contextlib
 import importlib
 import os
 import sys
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any
 
 from fencepost.base.call_sites import CallStack
 from fencepost.web.adapters import sqlalchemy_private
-from fencepost.web.adapters.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
+from fencepost.web.adapters.orms.base import (
+    MISSES_COPY,
+    Address,
+    BeforeStatement,
+    OrmStatement,
+    Trace,
+    is_orm_executing,
+)
 from fencepost.web.adapters.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.adapters.orms.sqlalchemy_engines import StandIns, load_drivers
 from fencepost.web.adapters.orms.sqlalchemy_order import fix_order_of_flushes
@@ -32,6 +39,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
         obstacle = UnsupportedStack(f"uses SQLAlchemy {sqlalchemy.__version__}; only 1.4 and later are supported")
 
     def before_execute(connection: Any, _cursor: object, sql: str, _values: object, context: Any, *_: object) -> None:
+        is_orm_executing.set(True)
         statement = OrmStatement(
             sql=sql,
             orm=OrmName.SQLALCHEMY,
@@ -44,12 +52,19 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
         )
         trace(statement)
 
-    event = (sqlalchemy.engine.Engine, "before_cursor_execute", before_execute)
-    sqlalchemy.event.listen(*event)
-    try:
+    def after_execute(*_: object) -> None:
+        is_orm_executing.set(False)
+
+    listeners: dict[str, Callable[..., None]] = {
+        "before_cursor_execute": before_execute,
+        "after_cursor_execute": after_execute,
+        "handle_error": after_execute,
+    }
+    with contextlib.ExitStack() as stack:
+        for event, listener in listeners.items():
+            sqlalchemy.event.listen(sqlalchemy.engine.Engine, event, listener)
+            stack.callback(sqlalchemy.event.remove, sqlalchemy.engine.Engine, event, listener)
         yield
-    finally:
-        sqlalchemy.event.remove(*event)
 
 
 def _database_of(engine: Any) -> Hashable:

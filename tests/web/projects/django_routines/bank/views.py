@@ -39,4 +39,13 @@ def idle(request):
     return HttpResponse()
 
 
-urlpatterns = [path("look", look), path("idle", idle), *(path(way, buy, {"way": way}) for way in (*WRITES, "callproc"))]
+def script(request):
+    with connection.cursor() as cursor:
+        cursor.execute("DO $$ BEGIN UPDATE wallet SET balance = balance + 1; COMMIT; END $$")
+    return HttpResponse()
+
+
+urlpatterns = [
+    *(path(view.__name__, view) for view in (look, idle, script)),
+    *(path(way, buy, {"way": way}) for way in (*WRITES, "callproc")),
+]
