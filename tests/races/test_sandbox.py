@@ -26,7 +26,9 @@ import fencepost
 from fencepost.base import pytest_private
 from fencepost.base.errors import ConfigError
 from fencepost.races.current import current_database
+from fencepost.races.ownership import Surroundings
 from fencepost.sandbox.listeners import Listeners
+from fencepost.sandbox.policy import Policy
 
 # ruff: noqa: PLW0108 - a lambda gives the refusal a line to name
 # ruff: noqa: S603, S607 - the commands are constants
@@ -395,3 +397,12 @@ def test_another_database_of_the_server_is_refused(fencepost_postgres, driver):
         with refused("the database postgres"):
             fencepost.race(query, query_pooled)
         assert fencepost.race(query, query, reset=query_pooled, allow_hosts=[str(server)]).complete
+
+
+@pytest.mark.parametrize("content", [b"tool = 1", b"\xff"])
+def test_a_pyproject_that_cannot_be_read_is_named(tmp_path, monkeypatch, content):
+    (tmp_path / "pyproject.toml").write_bytes(content)
+    monkeypatch.setattr("fencepost.base.pytest_private.running_item", lambda: None)
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ConfigError, match=r"pyproject\.toml: "):
+        Surroundings().extend(Policy())

@@ -10,7 +10,6 @@ import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import psutil
 
@@ -80,7 +79,10 @@ class Surroundings:
         """Add what ``[tool.fencepost]`` and the environment allow."""
         names = policy.names
         if file := self._project_file:
-            configured = _configured(file, file.read_text(encoding="utf-8-sig"))
+            try:
+                configured = _configured(file, file.read_text(encoding="utf-8-sig"))
+            except (OSError, UnicodeDecodeError) as error:
+                raise ConfigError(f"cannot read {file}: {error}") from None
             names = {resource: [*names[resource], *configured[resource]] for resource in names}
         return Policy.of(*names.values()).with_environment()
 
@@ -88,9 +90,10 @@ class Surroundings:
 @functools.lru_cache(maxsize=1)  # parsing takes as long as several schedules
 def _configured(file: Path, text: str) -> dict[Resource, list[str]]:
     try:
-        table: Any = tomllib.loads(text).get("tool", {}).get("fencepost", {})
+        tools = tomllib.loads(text).get("tool", {})
     except tomllib.TOMLDecodeError as error:
         raise ConfigError(f"{file}: invalid TOML: {error}") from None
+    table = tools.get("fencepost", {}) if isinstance(tools, dict) else None
     if not isinstance(table, dict):
         raise ConfigError(f"{file}: tool.fencepost must be a table; put the options below a [tool.fencepost] line")
     names = {}

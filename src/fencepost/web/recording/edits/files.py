@@ -64,7 +64,7 @@ def set_up_in(file: str, content: bytes) -> object:
     """Return the part of such a file that bears on the tests. The version and a linter's settings do not."""
     if matches(file, ["pyproject.toml"]):
         with contextlib.suppress(ValueError, AttributeError):
-            tables = tomllib.loads(content.decode())
+            tables = tomllib.loads(content.decode("utf-8-sig"))
             values = [tables.get(name, {}).get(key) for name, keys in _SET_UP_TABLES.items() for key in keys]
             return tables.get("dependency-groups"), values
     return content
