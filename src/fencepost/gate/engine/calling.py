@@ -10,6 +10,7 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError, exception_chain
 from fencepost.base.text import shorten
 from fencepost.gate.engine.normalization import normalize
+from fencepost.gate.engine.sizes import check_result, check_ticket
 from fencepost.gate.target.functions import Example
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
@@ -62,10 +63,12 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
         if call.ticket is not None and returned:
             tickets[call.ticket] = returned
         try:
-            return normalize(returned)
+            result = normalize(returned)
         except Exception as error:  # a generator runs only now
             reason = f"returns an object that raises {type(error).__name__} when it is read; return plain data instead"
             raise operation_error(target.function(call.function), reason) from error
+        check_result(target.function(call.function), result)
+        return result
 
     match target.conventions.answer_of(call.function):
         case Answer.NOTHING:
@@ -85,6 +88,7 @@ def _result_in(target: Target, call: Call, returned: object, tickets: Tickets) -
         reason = f"returned {returned!r}, but a call with a ticket must return None or (result, object)"
         raise operation_error(target.function(call.function), reason)
     result, tickets[call.ticket] = returned
+    check_ticket(target.function(call.function), tickets[call.ticket])
     return result
 
 
@@ -94,6 +98,7 @@ def _name_in(target: Target, call: Call, returned: object, tickets: Tickets) -> 
         reason = f"returned {shorten(repr(returned), MESSAGE_WIDTH)}, but must return None or a pair (job, ticket)"
         raise operation_error(target.function(call.function), reason, remedy=target.conventions.usage_of(call.function))
     name, tickets[call.ticket] = returned
+    check_ticket(target.function(call.function), tickets[call.ticket])
     return normalize(name)
 
 
