@@ -24,6 +24,7 @@ def broken_guarantees(file):
     """Return the guarantees that sequential calls break, and those that the other checks do."""
     with Runner(QUEUES / file) as runner:
         results = [runner.run(replace(check, seed=1)) for check in runner.checks]
+    assert [gap for result in results for gap in result.gaps] == []
     problems = [result for result in results if result.status.is_problem]
     assert [each.message for each in problems if not (each.finding and each.finding.diagnostic.guarantee)] == []
     names = {name for each in problems for name in (each.finding.diagnostic.guarantee, *each.finding.also_broken)}

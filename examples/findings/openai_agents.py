@@ -2,6 +2,8 @@
 
 from agents import SQLiteSession
 
+UNCHECKED = ["agent_sessions"]  # it has only the times of a session, which no method returns
+
 
 async def open(path: str) -> SQLiteSession:
     return SQLiteSession("1", path)

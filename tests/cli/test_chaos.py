@@ -2,10 +2,20 @@
 
 import re
 import signal
+from concurrent.futures import Future
 
 import psutil
 import pytest
 
+from fencepost.base.verdicts import Verdict
+from fencepost.cli.batches import BatchPool, BatchReport
+from fencepost.cli.chaos import Campaign, Plan
+from fencepost.cli.options import ChaosOptions
+from fencepost.gate.report.log import NoticeLog
+from fencepost.gate.results import Check, Result, Status
+from fencepost.gate.runner.protocol import TechniqueInfo
+from fencepost.gate.stats import Stat, Stats
+from fencepost.sandbox.policy import Policy
 from tests.cli.helpers import INBOX, fencepost, start_interruptible
 from tests.storage.guard.support import NOTES
 
@@ -20,6 +30,29 @@ def test_a_correct_target_survives(tmp_path):
     process = chaos(tmp_path, INBOX, "--minutes", 0.02, "--seed", 1, "--technique", "kill")
     assert (process.returncode, process.stderr) == (0, "")
     assert re.search(r"^  kill  passed .*\d", process.stdout, re.MULTILINE)
+
+
+def test_even_the_shortest_campaign_has_concurrent_calls(tmp_path):
+    process = chaos(tmp_path, INBOX, "--minutes", 0.0001, "--seed", 1)
+    assert process.returncode == 0
+    assert re.search(r"^  crowd +passed", process.stdout, re.MULTILINE)
+
+
+def test_a_campaign_without_concurrent_calls_is_unknown(tmp_path, capsys):
+    def submit(_batch):
+        future = Future()
+        future.set_result(BatchReport([(Check("kill", "put"), Result(Status.PASSED, stats=Stats({Stat("kills"): 1})))]))
+        return future
+
+    def verdict(*selected):
+        unset = dict.fromkeys(["seed", "techniques", "cluster"])
+        options = ChaosOptions(file=INBOX, minutes=1e-9, results=str(tmp_path), database="", policy=Policy(), **unset)
+        plan = Plan({"kill": TechniqueInfo("", in_chaos=True)}, selected, survey="", sequential=[])
+        return Campaign(options, plan, BatchPool(submit, size=1), NoticeLog(tmp_path)).run()
+
+    assert verdict("kill") is Verdict.VALID
+    assert verdict("crowd", "kill") is Verdict.UNKNOWN
+    assert "not checked: inbox.py: no calls have run concurrently" in capsys.readouterr().out
 
 
 def test_what_the_code_prints_is_discarded(tmp_path):

@@ -38,11 +38,12 @@ MODEL = Endless()
 def open(path): pass
 def add(q): pass
 """
-WITHOUT_MODEL = """
+WITHOUT_A_READER = """
 from pathlib import Path
 def open(path): return Path(path)
 def add(file, x: int): file.write_text(f"{file.exists() and file.read_text()} {x}")
 """
+WITHOUT_MODEL = WITHOUT_A_READER + "UNCHECKED = ['data']"
 WITH_AN_UNREACHED_OPERATION = """from pathlib import Path
 from fencepost import Call, Model
 class Flag(Model):
@@ -113,21 +114,28 @@ def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
     assert "after add(1)" in result_file(tmp_path, "report.html")
     assert result_file(tmp_path, ".gitignore") == "*\n"
 
-    (warning,) = written(tmp_path)["unchecked"]  # the file has no reader
-    assert "add() changes the file 'data'" in warning
-    assert f"warning: {warning}\n\nseed:" in process.stdout
-    assert "but no result depends on that" in result_file(tmp_path, "report.html")
+
+@pytest.mark.slow
+def test_a_gap_is_in_every_report_and_its_line_declares_it(tmp_path):
+    (tmp_path / "mine.py").write_text(WITHOUT_A_READER)
+    process = gate(tmp_path, "mine.py", "-k", "answers")
+    assert process.returncode == 2
+    (gap,) = written(tmp_path)["unchecked"]
+    assert "add() changes the file 'data'" in gap
+    assert f"not checked: {gap}\n\nseed:" in process.stdout
+    for name in ("report.html", "summary.md", "junit.xml"):
+        assert "but no result depends on that" in result_file(tmp_path, name)
+
+    (tmp_path / "mine.py").write_text(WITHOUT_A_READER + gap.partition(", write ")[2])
+    assert gate(tmp_path, "mine.py", "-k", "answers").returncode == 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("options", "exit_status"), [([], 0), (["--strict"], 2)])
-def test_an_operation_that_no_scenario_reaches_is_listed_and_fails_strict(options, exit_status, tmp_path):
+def test_an_operation_that_no_scenario_reaches_is_a_gap(tmp_path):
     (tmp_path / "mine.py").write_text(WITH_AN_UNREACHED_OPERATION)
-    process = gate(tmp_path, "mine.py", "-k", "kill", *options)
-    assert process.returncode == exit_status
-    (warning,) = written(tmp_path)["unchecked"]
-    assert warning.startswith("mine.py: no scenario reaches clear(),")
-    assert f"warning: {warning}" in process.stdout
+    assert gate(tmp_path, "mine.py", "-k", "kill").returncode == 2
+    (gap,) = written(tmp_path)["unchecked"]
+    assert gap.startswith("mine.py: no scenario reaches clear();")
 
 
 @pytest.mark.integration

@@ -41,7 +41,7 @@ HABITS = Habits(
 )
 SILENT = replace(HABITS, affirming=(), refusing=())
 UNIQUE = replace(HABITS, drops_equal_jobs=True)
-DELAY = Values(chosen=Value("put", "delay_s", 1, "delay_s=300", delay_s=300))
+DELAY = Values(chosen=(Value("put", "delay_s", 1, "delay_s=300", delay_s=300),))
 RESULTS = {"": None, "yes": True, "no": False, "raises": Raised("KeyError"), "killed": INDETERMINATE}
 HELD = "put a, claim 1 a"
 TAKEN_OVER = f"{HELD}, wait 120, sweep, claim 2 a"

@@ -49,11 +49,11 @@ def test_correct_code_passes_completely(way, project):
     assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (0, set(), explores_schedules(way))
 
 
-def test_a_hidden_commit_leaves_the_search_incomplete(way, project):
+def test_a_hidden_commit_is_a_gap(way, project):
     procedure = "CREATE PROCEDURE add() LANGUAGE plpgsql AS $$ BEGIN UPDATE counter SET n = n + 1; COMMIT; END $$"
     project.write('sql("CALL add()")', f"SCHEMA = [{procedure!r}]", is_postgres=True)
     outcome = way(project)
-    status = 2 if way in (ways.race, ways.plugin_on_view, ways.plugin_on_command) else 0
+    status = 2 if explores_schedules(way) else 0
     assert (outcome.exit_status, outcome.kinds, outcome.is_complete) == (status, set(), False)
     assert "all schedules: act||act" not in outcome.output
     if way is ways.gate_on_queue:  # on a server, its effort ends before two puts race, but each race has one put

@@ -26,7 +26,7 @@ class Topic(StrEnum):
     """What a notice is about."""
 
     REFUSED = "refused"
-    """The sandbox or the guard has refused something, so the run must stop."""
+    """The code has done something that ends the run, such as what the sandbox or the guard refuses."""
     ADVICE = "warning"
     """A hint, or a limit of the method. It leaves the verdict as it is."""
     GAP = "not checked"

@@ -20,6 +20,7 @@ from fencepost.gate.settings import RunSettings
 from fencepost.sandbox.policy import Policy
 
 CONNECT_TIMEOUT_S = 10
+CONCURRENT_TECHNIQUES = ("crowd", "interleave", "together")
 CLUSTER_RETRIES = 3  # a machine may die in the middle of a batch
 
 
@@ -36,6 +37,10 @@ class Batch:
     """The seed for choosing the checks. The checks themselves get ``seed``, ``seed + 1``, and so on."""
     seconds: float
     database: str = field(repr=False)  # it may contain a password
+    survey: str = field(default="", repr=False)
+    """See ``RunSettings.survey``."""
+    starts_concurrently: bool = False
+    """Whether the checks with concurrent calls come first, until one of them has tried something."""
 
 
 @dataclass
@@ -65,15 +70,23 @@ def run_batch(batch: Batch, stopping: threading.Event | None = None) -> BatchRep
         capture_output=True,
         stopping=stopping or threading.Event(),
     )
-    with _local_file(batch) as path, Runner(path, RunSettings(database=batch.database), context) as runner:
+    settings = RunSettings(database=batch.database, survey=batch.survey)
+    with _local_file(batch) as path, Runner(path, settings, context) as runner:
         candidates = [check for check in runner.checks if check.technique in batch.techniques]
+        first = [check for check in candidates if batch.starts_concurrently and is_concurrent(check)]
         while not context.stopping.is_set():
-            check = replace(rng.choice(candidates), seed=batch.seed + len(report.results))
+            check = replace(first.pop(0) if first else rng.choice(candidates), seed=batch.seed + len(report.results))
             result = runner.run(check)
+            if result.stats.tried_anything:
+                first.clear()
             report.results.append((check, result))
             if result.failed or time.monotonic() > deadline:
                 break
     return report
+
+
+def is_concurrent(check: Check) -> bool:
+    return check.technique in CONCURRENT_TECHNIQUES
 
 
 @contextlib.contextmanager

@@ -29,8 +29,6 @@ class Guarantee:
     """A note on how to waive the guarantee. Empty if that is impossible."""
     is_often_waived: bool = field(default=False, compare=False, repr=False)
     """Whether that note also suits a breach by a race or a fault, which is otherwise never by design."""
-    is_advice: bool = field(default=False, compare=False, repr=False)
-    """Whether a breach is only a warning."""
 
 
 class Answer(Enum):

@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.engine.fork import Fork
-from fencepost.gate.inference.unobserved import unobserved_data_warnings
+from fencepost.gate.inference.unobserved import unobserved_data_gaps
 from fencepost.gate.report.answers import earlier_answer_tables
 from fencepost.gate.runner import Check, Status
 from fencepost.gate.runner.loading import loaded_target
@@ -69,7 +69,7 @@ def examined(path, examine):
 def warnings_for(path):
     def warnings(target):
         assert Exploration(target).scenarios
-        return list(unobserved_data_warnings(target, target.model))
+        return list(unobserved_data_gaps(target, target.model))
 
     return examined(path, warnings)
 
@@ -89,7 +89,11 @@ def users(con):
 
 def test_data_that_no_operation_reveals_is_named_but_locks_and_timestamps_are_not(tmp_path):
     (warning,) = warnings_for(write_check_file(tmp_path, OPEN + AUDITED))
-    assert "add() changes the table 'audit', but no result depends on that; unless that data is a cache" in warning
+    assert "add() changes the table 'audit', but no result depends on that; add an operation" in warning
+
+
+def test_such_data_can_be_declared_by_a_pattern(tmp_path):
+    assert warnings_for(write_check_file(tmp_path, OPEN + AUDITED + "UNCHECKED = ['aud*']")) == []
 
 
 def test_a_writer_that_reveals_the_data_is_enough(tmp_path):

@@ -135,7 +135,7 @@ def test_the_user_is_warned_of_what_a_lock_leaves_unchecked(tmp_path, capfd):
     run_checks(write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER + effects))
     warnings = capfd.readouterr().err
     assert "enter() and leave() hold a lock in the handle, so most techniques skip" in warnings
-    assert "so the calls of EFFECTS are not checked" in warnings
+    assert "are not checked, because enter() and leave() hold a lock" in warnings
 
 
 @pytest.mark.slow

@@ -54,6 +54,15 @@ def test_a_warning_is_shown_without_failing_the_test(tmp_path):
 
 
 @pytest.mark.integration
+def test_a_gap_fails_one_test(tmp_path):
+    (tmp_path / "mine.py").write_text(RACY + "POWERCUT = 'durable'")
+    (tmp_path / "test_mine.py").write_text('import fencepost\ntest_mine = fencepost.checks("mine.py", effort=0.1)\n')
+    process = run(tmp_path, sys.executable, "-m", "pytest", "-k", "answers or kill-add")
+    assert "not checked: mine.py:12: unknown option POWERCUT" in process.stdout
+    assert "1 failed, 1 passed" in process.stdout
+
+
+@pytest.mark.integration
 def test_the_network_is_blocked_except_for_allowed_hosts(tmp_path):
     with listener() as (allowed, _), listener() as (other, _):
         connect = f"for port in {allowed}, {other}: socket.create_connection(('127.0.0.1', port)).close()"

@@ -5,6 +5,7 @@ from tests.gate.queues.leased import Job, Ordinary
 CANCEL = "def cancel(queue, job): return queue.cancel(job)"
 DELAYS = "def put(queue, job, delay_s=(0, 300)): queue.put(job, delay_s)"
 PRIORITIES = "def put(queue, job, *, priority=(0, 9)): queue.put(job, priority=priority)"
+DELAYS_AND_PRIORITIES = "def put(queue, job, delay_s=(0, 300), priority=(0, 9)): queue.put(job, delay_s, priority)"
 
 
 def further(*names):
@@ -157,6 +158,11 @@ class DelaysForever(HalvesDelays):
     factor = 10**6
 
 
+class UrgentJobIgnoresItsDelay(Featured):
+    def put(self, name, delay_s, priority):
+        super().put(name, 0 if priority else delay_s, priority)
+
+
 class NackWakesAll(Featured):
     def nack(self, job):
         self.run("UPDATE jobs SET due = 0 WHERE status = 'queued'")
@@ -180,6 +186,19 @@ class PutRestartsAnEqualJob(Featured):
         sql = "UPDATE jobs SET status = 'queued' WHERE name = :name AND status != 'done'"
         if not self.run(sql, name=name).rowcount:
             super().put(name)
+
+
+class SweepClashesWithAnEqualJob(UniqueWhileWaiting):
+    """An index keeps the waiting jobs unique. A drain that first takes the waiting job hides the clash."""
+
+    extend = None
+
+    def __init__(self, path):
+        super().__init__(path)
+        self.run("CREATE UNIQUE INDEX IF NOT EXISTS waiting ON jobs (name) WHERE status = 'queued'")
+
+    def nack(self, job):
+        return self.run(f"UPDATE OR REPLACE jobs SET status = {self.requeued} WHERE {self.held}", job).rowcount
 
 
 class LimitCountsDeadJobs(Featured):

@@ -55,6 +55,7 @@ class Ordinary:
     def __init__(self, path):
         self.worker = uuid.uuid4().hex
         self.db = sqlite3.connect(path, isolation_level=None)
+        self.db.execute("PRAGMA synchronous = EXTRA")
         columns = "name, status DEFAULT 'queued', attempts DEFAULT 0, token DEFAULT 0, worker, born, due, began, until"
         self.db.execute(f"CREATE TABLE IF NOT EXISTS jobs ({self.id_column}, {columns})")
 
@@ -250,6 +251,29 @@ class SweepsInClaim(Ordinary):
         return job
 
 
+class SweepsOncePerMinute(Ordinary):
+    """Its handle remembers a time, so it is misled if the clock is put back for the next trial."""
+
+    next_sweep = 0
+
+    def sweep(self):
+        if time.time() >= self.next_sweep:
+            self.next_sweep = time.time() + 60
+            super().sweep()
+
+
+class SyncsOnlyItsPuts(Ordinary):
+    def __init__(self, path):
+        super().__init__(path)
+        self.run("PRAGMA journal_mode = WAL")
+        self.run("PRAGMA synchronous = NORMAL")
+
+    def put(self, name):
+        self.run("PRAGMA synchronous = FULL")
+        super().put(name)
+        self.run("PRAGMA synchronous = NORMAL")
+
+
 class SweepsInOpen(Ordinary):
     sweep = None
 
@@ -366,6 +390,10 @@ class SweepReleasesAllIfOneHasExpired(Ordinary):
     expired = f"status = 'running' AND EXISTS (SELECT 1 FROM jobs WHERE {Ordinary.expired})"
 
 
+class InheritsTheEarliestEnd(Ordinary):
+    lease_s = "coalesce((SELECT min(until) - :now FROM jobs WHERE status = 'running' AND until > :now), 60)"
+
+
 class DeadJobBlocks(Ordinary):
     requeued = after_expiry = "'queued'"
     due = f"attempts < 3 AND id = (SELECT min(id) FROM jobs WHERE {Ordinary.due})"
@@ -420,6 +448,12 @@ class SweepGrantsOneMore(Ordinary):
 
 
 # Mistakes that need a race or a fault
+
+
+class DoesNotSync(Ordinary):
+    def __init__(self, path):
+        super().__init__(path)
+        self.run("PRAGMA synchronous = FULL")  # the default, which does not sync the deletion of the journal
 
 
 class ClaimsInTwoSteps(Ordinary):

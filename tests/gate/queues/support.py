@@ -14,9 +14,11 @@ UNIQUE = "an equal job is dropped"
 
 
 def problems_of(runner: Runner, checks: Iterable[Check]) -> dict[str, Result]:
-    """Return the results that are neither passed nor skipped, by the name of the check."""
+    """Return the results that are neither passed nor skipped, by the name of the check. Without any, allow no gap."""
     results = {check.name: runner.run(replace(check, effort=0.2)) for check in checks}
-    return {name: result for name, result in results.items() if result.status.is_problem}
+    problems = {name: result for name, result in results.items() if result.status.is_problem}
+    assert problems or [gap for result in results.values() for gap in result.gaps] == []
+    return problems
 
 
 def python(*arguments: str | Path, directory: Path | None = None) -> subprocess.CompletedProcess[str]:

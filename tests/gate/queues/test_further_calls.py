@@ -68,6 +68,7 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
         (featured.AcksByName, "", "", {("equal-jobs", "ack")}),
         (featured.AcksByName, "waive='equal-jobs'", "", set()),
         (featured.PutRestartsAnEqualJob, "", "", {("equal-jobs", "put")}),
+        (featured.SweepClashesWithAnEqualJob, "", "", {("equal-jobs", "sweep")}),
         (featured.LimitCountsDeadJobs, "", limits(featured.LimitCountsDeadJobs), {("no-job-lost", "take")}),
         (featured.UrgentJobEndsOthers, "", PRIORITIES, {("no-job-lost", "put")}),
     ],
@@ -76,6 +77,7 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
 def test_a_mistake_breaks_its_guarantee_at_its_call(cls, options, extra, culprits, tmp_path):
     with Runner(check_file(tmp_path, cls, options, extra)) as runner:
         problems = problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"]).values()
+    assert runner.guarantees.unrepeated == []
     assert {(each.finding.diagnostic.guarantee, function_of(each)) for each in problems} == culprits
     assert all(each.finding.reproduction is Reproduction.CONFIRMED for each in problems)
 
@@ -109,16 +111,24 @@ def test_a_killed_cancel_may_have_ended_the_lease_and_no_more(tmp_path):
 
 
 @slow
-@pytest.mark.parametrize(
-    ("cls", "status"), [(featured.KnowsAJobByItsName, Status.WARNING), (featured.AcksByName, Status.FAILED)], ids=named
-)
-def test_a_lost_equal_job_is_only_a_warning_if_its_name_is_its_id(cls, status, tmp_path):
-    with Runner(check_file(tmp_path, cls), QUICK) as runner:
-        assert runner.run(Check("guarantees", "equal-jobs")).status is status
+def test_a_lost_equal_job_fails_even_if_its_name_is_its_id(tmp_path):
+    with Runner(check_file(tmp_path, featured.KnowsAJobByItsName), QUICK) as runner:
+        result = runner.run(Check("guarantees", "equal-jobs"))
+    assert result.status is Status.FAILED
+    assert any('waive="equal-jobs"' in note for note in result.finding.diagnostic.notes)
 
 
 @slow
-def test_a_delay_that_lasts_much_too_long_is_a_warning(tmp_path):
+def test_two_values_are_tried_together(tmp_path):
+    path = check_file(tmp_path, featured.UrgentJobIgnoresItsDelay, extra=featured.DELAYS_AND_PRIORITIES)
+    with Runner(path, QUICK) as runner:
+        problems = problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"])
+    assert list(problems) == ["guarantees[not-early, delay_s=300, priority=9]"]
+    assert all(each.finding.reproduction is Reproduction.CONFIRMED for each in problems.values())
+
+
+@slow
+def test_a_delay_that_lasts_much_too_long_contradicts_the_file(tmp_path):
     with Runner(check_file(tmp_path, featured.DelaysByMinutes, extra=DELAYS), QUICK) as runner:
         assert runner.guarantees.broken == []
         (text,) = runner.guarantees.contradicted.values()
@@ -136,7 +146,7 @@ def test_a_finding_names_its_value_and_the_table_lists_all(tmp_path):
     assert re.search(r"reproduce: .*mine.py::guarantees\[no-job-lost( \d)?, limit=1\]'", output)
 
     (queue,) = json.loads((tmp_path / "fencepost-results" / "verdict.json").read_text())["queues"]
-    assert [text.split(" ")[0] for text in queue["values"]] == ["limit=0", "limit=1", "priority=9"]
+    assert [text.split(" ")[0] for text in queue["values"]] == ["limit=0", "limit=1", "priority=9", "limit=1,"]
     assert queue["guarantees"]["no-job-lost"] == "broken"
 
     (reproducer,) = (tmp_path / "fencepost-results").glob("reproduce_*.py")

@@ -38,7 +38,7 @@ CORRECT = {
     leased.SweepsAfterAGracePeriod: "a lease of 60 s, the job is back after 120 s, a backoff of 5 s, 3 attempts",
     leased.ExtendsByLess: "a lease of 60 s, 10 s after an extend, a backoff of 5 s, 3 attempts",
     leased.Expires: "a lease of 5 s, a backoff of 5 s, 3 attempts, a job expires after 600 s",
-    leased.SweepsInOpen: "a lease of 60 s, open() looks for expired leases, a backoff of 5 s, 3 attempts",
+    leased.SweepsInOpen: USUAL.replace("60 s", "60 s, an expired job comes back only after a restart"),
     leased.Maildir: "a lease of 30 s, 12 or more attempts",
 }
 
@@ -46,9 +46,10 @@ CORRECT = {
 @slow
 @pytest.mark.parametrize("cls", CORRECT, ids=named)
 def test_a_correct_queue_is_measured_and_passes(cls, tmp_path):
-    with Runner(leased.check_file(tmp_path, cls, "expires_s=600" if cls is leased.Expires else "")) as runner:
+    extra = "POWER_CUT = 'atomic'" if cls is leased.Maildir else ""  # it never syncs
+    with Runner(leased.check_file(tmp_path, cls, "expires_s=600" if cls is leased.Expires else "", extra)) as runner:
         assert runner.guarantees.measured == CORRECT[cls]
-        assert runner.guarantees.searched.startswith("all ")
+        assert runner.guarantees.searched.endswith(" of calls on up to two jobs")
         assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
 
 
@@ -97,8 +98,7 @@ def test_a_mistake_breaks_its_guarantees_and_no_others(cls, options, culprits, t
     assert {re.sub(r" \d\]", "]", name) for name in problems} == {f"guarantees[{name}]" for name in culprits}
     for result in problems.values():
         assert result.finding.reproduction is Reproduction.CONFIRMED
-        is_advice = result.finding.diagnostic.guarantee == "crash-uses-attempt"
-        assert result.status is (Status.WARNING if is_advice else Status.FAILED)
+        assert result.status is Status.FAILED
 
 
 @slow
@@ -131,11 +131,11 @@ def test_the_message_and_the_help_fit_the_cause(cls, name, message, remedy, tmp_
     ],
     ids=named,
 )
-def test_what_only_a_measurement_excuses_is_a_warning(cls, options, part, function, message, tmp_path):
+def test_what_only_a_measurement_excuses_is_a_finding(cls, options, part, function, message, tmp_path):
     with Runner(leased.check_file(tmp_path, cls, options), QUICK) as runner:
         problems = problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"])
     ((name, result),) = problems.items()
-    assert (name, result.status, function_of(result)) == (f"guarantees[{part}]", Status.WARNING, function)
+    assert (name, result.status, function_of(result)) == (f"guarantees[{part}]", Status.FAILED, function)
     assert message in result.message
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
@@ -143,7 +143,7 @@ def test_what_only_a_measurement_excuses_is_a_warning(cls, options, part, functi
 @slow
 def test_a_search_that_is_cut_short_says_so(tmp_path):
     with Runner(leased.check_file(tmp_path, leased.Ordinary), QUICK) as runner:
-        assert re.fullmatch(r"\d+ states .*; cut short with \d+ moves left, .*", runner.guarantees.searched)
+        assert re.fullmatch(r"\d+ sequences .*; cut short with \d+ more planned, .*", runner.guarantees.searched)
 
 
 @slow
@@ -164,7 +164,7 @@ def test_a_sequential_breach_does_not_hide_a_race_that_breaks_the_same_guarantee
 
 @slow
 def test_a_known_breach_does_not_make_independent_files_depend_on_each_other(tmp_path):
-    with Runner(leased.check_file(tmp_path, leased.EqualJobsShareAFile)) as runner:
+    with Runner(leased.check_file(tmp_path, leased.EqualJobsShareAFile, extra="POWER_CUT = 'atomic'")) as runner:
         assert runner.guarantees.broken == ["equal-jobs"]
         assert not runner.run(Check("power_cut", "1", effort=0.2)).status.is_problem
 
@@ -266,6 +266,17 @@ def test_a_second_runner_takes_over_the_survey(tmp_path):
         ("def claim(queue): return (job := queue.claim()) and (job.id, job)", r"returns the job 1 after put\('a'\)"),
         ("def claim(queue): queue.claim()", r"claim\(\) returns nothing after put\('a'\)"),
         ("def put(queue, job): queue.put({job})", r"put\(\) raises ProgrammingError"),
+        (
+            "def open(path): return Ordinary('jobs.db')",
+            r":12: open\(\) gets a path or URL, but put",
+        ),
+        ("def open(path): return Ordinary(':memory:')", r"but put\(\) stores nothing there"),
+        ("def open(path): Ordinary(path)", r"make open\(\) return the handle"),
+        (
+            "async def _fail(job): pass\nasync def nack(queue, ticket): _fail(ticket)",
+            r":13: _fail\(\) is never awaited",
+        ),
+        ("def claim(queue): return (job := queue.claim()) and (job.name, ['x' * 10**6])", "a ticket with 976 KiB"),
         ("def observe(path): pass", r"remove observe\(\)"),
         ("MODEL = QueueGuarantees(waive='fenced')", "cannot waive 'fenced'; the choices are 'fence', "),
     ],
@@ -284,8 +295,9 @@ def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path)
     for row in ("one-holder kept", "stale-nack broken", "extend-holds waived", "as-stated not tried neither lease_s"):
         assert row in output
     assert 'if that is enough, write QueueGuarantees(waive="fence")' in output
-    assert "fail() is never called, since the roles are put, " in output
-    assert re.search(r"searched: all \d+ states .* one-holder kept .*? \(\d+ sequences, no race, no kill\)", output)
+    assert "not judged: the order of the jobs, " in output
+    assert "not checked: mine.py:12: fail() is never called, since the roles are put, " in output
+    assert re.search(r"searched: \S+ sequences .* one-holder kept .*? \(\S+ sequences, no race, no kill\)", output)
 
     verdict = json.loads((tmp_path / "fencepost-results" / "verdict.json").read_text())
     assert [failure["guarantee"] for failure in verdict["failures"]] == ["stale-nack"]
@@ -306,7 +318,7 @@ def test_one_line_is_one_finding(tmp_path):
     output = " ".join(run.stdout.split())
     assert "found: 1 bug" in output
     assert "the same line also breaks stale-nack" in output
-    assert 'require="fence" has no effect' in output
+    assert 'require="fence" is needless' in output
 
 
 ON_REDIS = """
@@ -336,10 +348,13 @@ def test_a_reproducer_starts_a_server_and_skips_its_time(tmp_path):
 
 
 @slow
-def test_chaos_says_which_guarantees_it_leaves_out(tmp_path):
+def test_chaos_reports_a_guarantee_that_is_broken_without_a_fault(tmp_path):
     path = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus)
-    run = python("-m", "fencepost", "chaos", path.name, "--minutes", "0.01", "--technique", "kill", directory=tmp_path)
-    assert "stale-nack is broken even without a fault, which is excused here" in " ".join(run.stdout.split())
+    run = python("-m", "fencepost", "chaos", path.name, "--minutes", "0.01", directory=tmp_path)
+    assert run.returncode == 1
+    assert "error[broken-guarantee]: stale-nack: " in run.stdout
+    rows = json.loads((tmp_path / "fencepost-results" / "verdict.json").read_text())["techniques"]
+    assert "interleave" in [row["technique"] for row in rows]  # however short the campaign
 
 
 @slow

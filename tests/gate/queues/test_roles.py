@@ -1,15 +1,19 @@
 """How the roles and the offered values of a check file are read."""
 
 import runpy
+import sys
+from itertools import combinations
 from types import ModuleType
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from fencepost import Call, QueueGuarantees
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.functions import function_of
 from fencepost.gate.target.roles import terms_of
-from fencepost.model.queues.values import Values
+from fencepost.model.queues.values import Value, Values
 
 REQUIRED = """
 def open(path): pass
@@ -19,13 +23,18 @@ def ack(queue, ticket): pass
 """
 
 
+def module_at(path):
+    module = ModuleType(path.stem)
+    vars(module).update(runpy.run_path(str(path), run_name=path.stem))
+    return module
+
+
 @pytest.fixture
 def load(tmp_path):
     def load(source):
         path = tmp_path / "check.py"
         path.write_text(REQUIRED + source)
-        module = ModuleType("check")
-        vars(module).update(runpy.run_path(str(path), run_name="check"))
+        module = module_at(path)
         return module, terms_of(module, QueueGuarantees())
 
     return load
@@ -49,7 +58,7 @@ def test_the_second_parameter_makes_a_function_a_role(load, source, declared, fu
     assert [role.name for role in terms.habits.further_roles] == further
 
 
-def test_the_values_are_added_up_and_not_multiplied(load):
+def test_each_value_has_a_label_of_its_own(load):
     _, terms = load(
         "def open(path, limit=(0, 1, 1), mode='x', lease=(5, [])): pass\n"
         "def put(queue, job, delay_s=(300, None)): pass\n"
@@ -60,9 +69,33 @@ def test_the_values_are_added_up_and_not_multiplied(load):
     assert [value.label for value in values.others] == ["limit=1", "open.lease=#2", "delay_s=300", "claim.lease='long'"]
 
 
+@given(st.lists(st.integers(1, 4), max_size=5))
+def test_each_value_is_chosen_alone_and_with_each_of_another_parameter(counts):
+    others = [
+        Value("put", f"p{number}", position, f"p{number}={position}")
+        for number, count in enumerate(counts)
+        for position in range(count)
+    ]
+    choices = Values(others=tuple(others)).choices
+    assert choices[: len(others)] == [(value,) for value in others]
+    covered = {pair for choice in choices for pair in combinations(choice, 2)}
+    assert covered == {(one, other) for one, other in combinations(others, 2) if one.parameter != other.parameter}
+    if set(counts) == {1}:
+        assert len(choices) <= len(others) + 1
+
+
+@pytest.mark.parametrize("statement", ["from roles import release, cancel, dumps", "from roles import *"])
+def test_an_imported_function_is_a_role_like_any_other(load, statement, tmp_path, monkeypatch):
+    roles = "def release(queue, ticket): pass\ndef cancel(queue, job): pass\ndef dumps(value, ticket): pass\n"
+    (tmp_path / "roles.py").write_text(roles)
+    monkeypatch.setitem(sys.modules, "roles", module_at(tmp_path / "roles.py"))
+    _, terms = load(statement)
+    assert (terms.habits.roles[-1], [role.name for role in terms.habits.further_roles]) == ("cancel", ["release"])
+
+
 def test_a_call_gets_the_chosen_value_unless_its_job_is_plain(load):
     module, terms = load("def put(queue, job, tag='x', delay_s=(0, 300), *, priority=(1, 9)): pass")
-    values = Values(terms.values.usual, chosen=terms.values.others[0])
+    values = Values(terms.values.usual, chosen=terms.values.others[:1])
 
     def arguments(job):
         chosen = {name: value.position for name, value in values.of(Call("put", (job,))).items()}

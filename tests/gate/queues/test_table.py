@@ -1,4 +1,4 @@
-"""What the table of guarantees and the warnings say, given a survey and the outcomes of the checks."""
+"""What the table of guarantees and the remarks say, given a survey and the outcomes of the checks."""
 
 from collections import Counter
 from dataclasses import replace
@@ -6,17 +6,20 @@ from dataclasses import replace
 import pytest
 
 from fencepost import QueueGuarantees
+from fencepost.base.notices import Topic
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.queues.remarks import remarks_on
 from fencepost.gate.queues.search import Findings, Witness
 from fencepost.gate.queues.survey import Survey
-from fencepost.gate.queues.table import table_of, warnings_of
+from fencepost.gate.queues.table import table_of
+from fencepost.gate.queues.unrepeated import Unrepeated
 from fencepost.gate.report.guarantees import summarize
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Check, Finding, Result, Status
 from fencepost.model.queues.calls import SWEEP, wait
 from fencepost.model.queues.guarantees import ONE_HOLDER
-from fencepost.model.queues.habits import Habits
+from fencepost.model.queues.habits import Habits, IdleRole
 from fencepost.model.queues.terms import Terms
 
 HABITS = Habits(
@@ -27,7 +30,8 @@ HABITS = Habits(
     after_crash=(wait(120), SWEEP),
 )
 TESTED = Findings(tested=Counter({"one-holder": 7, "as-stated": 2}))
-BROKEN = replace(TESTED, witnesses=[Witness(ONE_HOLDER, calls=(), known=())])
+SEEN = Unrepeated(ONE_HOLDER.name, ONE_HOLDER.breach, calls=())
+BROKEN = replace(TESTED, witnesses=[Witness(ONE_HOLDER, calls=(), known=(), seen=SEEN)])
 
 
 def survey(findings=TESTED, habits=HABITS, **options):
@@ -61,37 +65,45 @@ def test_without_evidence_a_guarantee_is_not_kept():
 def test_a_guarantee_is_broken_only_if_the_run_has_reported_that():
     assert row("one-holder", survey(BROKEN), outcome("kill", one_holder=5)).startswith("not tried: the search has")
     assert row("one-holder", survey(), outcome("kill", Status.ERROR, "one-holder")).startswith("not tried: a trial")
-    for status, remark in [(Status.FAILED, ""), (Status.KNOWN, " (accepted)"), (Status.WARNING, " (a warning)")]:
+    for status, remark in [(Status.FAILED, ""), (Status.KNOWN, " (accepted)")]:
         reported = outcome("guarantees", status, "one-holder")
         assert row("one-holder", survey(BROKEN), reported) == f"broken: {ONE_HOLDER.sentence}{remark}"
 
 
 def test_a_breach_that_has_not_repeated_is_no_evidence_for_the_guarantee():
-    doubtful = survey(replace(TESTED, unrepeated=[ONE_HOLDER]))
+    doubtful = survey(replace(TESTED, unrepeated={"one-holder": SEEN}))
     assert row("one-holder", doubtful) == "not tried: some calls have broken it, but not when they were repeated"
 
 
 def test_a_row_does_not_contradict_the_measurement():
     assert row("as-stated", survey(lease_s=60, attempts=3)).startswith("kept: ")
-    assert row("as-stated", survey(lease_s=50)) == "broken: lease_s is 50, but a lease lasts 60 s (a warning)"
+    assert row("as-stated", survey(lease_s=50)) == "broken: lease_s is 50, but a lease lasts 60 s"
 
 
 @pytest.mark.parametrize(
-    ("options", "warning"),
+    ("options", "topic", "text"),
     [
-        ({"lease_s": 50}, "lease_s is 50, but a lease lasts 60 s"),
-        ({"attempts": 4}, "attempts is 4, but a job that fails gets 3 attempts"),
-        ({"expires_s": 600}, "expires_s is 600, but a waiting job does not expire"),
-        ({"require": "fence"}, 'require="fence" has no effect, since only "stale-ack" is not checked by default'),
-        ({"require": "stale-extend"}, 'require="stale-extend" has no effect, since there is no extend()'),
-        ({"waive": "extend-holds"}, 'waive="extend-holds" has no effect, since there is no extend()'),
-        ({"waive": "stale-ack"}, 'waive="stale-ack" has no effect, since a late ack is allowed by default'),
+        ({"lease_s": 50}, Topic.GAP, "lease_s is 50, but a lease lasts 60 s"),
+        ({"attempts": 4}, Topic.GAP, "attempts is 4, but a job that fails gets 3 attempts"),
+        ({"expires_s": 600}, Topic.GAP, "expires_s is 600, but a waiting job does not expire"),
+        ({"require": "stale-extend"}, Topic.GAP, 'require="stale-extend" has no effect, since there is no extend()'),
+        ({"require": "fence"}, Topic.ADVICE, 'require="fence" is needless, since that is checked by default'),
+        ({"waive": "extend-holds"}, Topic.ADVICE, 'waive="extend-holds" is needless, since there is no extend()'),
+        ({"waive": "stale-ack"}, Topic.ADVICE, 'waive="stale-ack" is needless, since a late ack is allowed by default'),
     ],
 )
-def test_an_option_that_is_wrong_or_has_no_effect_is_a_warning(options, warning):
-    assert list(warnings_of(survey(**options))) == [warning]
+def test_an_option_is_a_gap_only_if_what_it_asks_for_is_not_checked(options, topic, text):
+    (remark,) = remarks_on(survey(**options))
+    assert (remark.topic, remark.text.partition(";")[0]) == (topic, text)
 
 
-def test_options_that_fit_are_no_warning():
+def test_options_that_fit_get_no_remark():
     options = {"lease_s": 60, "attempts": 3, "expires_s": 600, "waive": "fence", "require": "stale-ack"}
-    assert list(warnings_of(survey(habits=replace(HABITS, life_s=600), **options))) == []
+    assert remarks_on(survey(habits=replace(HABITS, life_s=600), **options)) == []
+
+
+def test_a_role_is_a_gap_unless_it_works_with_some_value():
+    idle = survey(habits=replace(HABITS, idle_roles=(IdleRole("nack", "changes nothing"),)))
+    assert [(remark.topic, remark.name) for remark in remarks_on(idle)] == [(Topic.GAP, "nack")]
+    assert row("stale-nack", idle) == "not tried: nack() changes nothing"
+    assert remarks_on(replace(idle, others=[survey()])) == []

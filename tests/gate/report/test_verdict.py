@@ -10,7 +10,7 @@ from fencepost.gate.explored import ExploredRace
 from fencepost.gate.report import messages, verdict_json
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.table import tabulate, verdict_with_caveats
-from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown
+from fencepost.gate.report.verdict import decide, explain_unknown, gaps_in
 from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from tests.gate.report.samples import run_of
@@ -73,9 +73,31 @@ def test_an_unknown_verdict_has_a_reason(outcomes, reason):
 
 
 @pytest.mark.parametrize("status", [Status.PASSED, Status.SKIPPED, Status.WARNING, Status.KNOWN])
-def test_an_unseen_driver_is_a_blind_spot_of_any_run_that_would_be_valid(status):
-    unseen = replace(PASSED, result=Result(status, unseen_drivers=["apsw"]))
-    assert "cannot intercept the statements of apsw" in explain_blind_spots([PASSED, unseen])
+@pytest.mark.parametrize(
+    ("fields", "text"),
+    [
+        ({"unseen_drivers": ["apsw"]}, "x.py: cannot intercept the statements of apsw"),
+        ({"gaps": ["x.py:3: unknown option"]}, "x.py:3: unknown option"),
+        ({"is_unreached": True}, "x.py: no scenario reaches a()"),
+    ],
+)
+def test_a_gap_makes_any_run_unknown_that_would_be_valid(status, fields, text):
+    outcomes = [PASSED, *[replace(PASSED, result=Result(status, **fields))] * 2]
+    (gap,) = gaps_in(outcomes, is_finished=True)
+    assert gap.startswith(text)
+    assert decide(outcomes, is_finished=True, strict=False) is Verdict.UNKNOWN
+
+
+def test_a_breach_outweighs_a_gap_but_does_not_hide_it():
+    outcomes = [replace(PASSED, result=Result(Status.FAILED, gaps=["x.py:3: unknown option"]))]
+    assert gaps_in(outcomes, is_finished=False) == ["x.py:3: unknown option"]
+    assert decide(outcomes, is_finished=False, strict=False) is Verdict.INVALID
+
+
+def test_a_writer_is_untested_only_once_all_checks_have_run():
+    outcomes = [PASSED, replace(PASSED, result=Result(Status.PASSED, writer="put"))]
+    assert gaps_in(outcomes, is_finished=False) == []
+    assert "put() writes, but was never tested" in gaps_in(outcomes, is_finished=True)[0]
 
 
 def test_a_row_shows_the_scenarios_as_a_share_of_the_total():

@@ -230,6 +230,6 @@ def test_a_command_that_the_checks_do_not_model_is_named(instruments, resources,
         client.function_list()
         client.hexpire("a", 1, "field")
         functions, fields = inbox.receive()
-    assert (functions.topic, fields.topic) == (Topic.GAP, Topic.GAP)
+    assert (functions.topic, fields.topic) == (Topic.ADVICE, Topic.ADVICE)
     assert "load them in open()" in functions.text
     assert "HLEN" in fields.text

@@ -36,7 +36,9 @@ def as_breach(diagnostic: Diagnostic, evidence: TrialEvidence, guarantee: Guaran
 
 def _circumstances(diagnostic: Diagnostic, evidence: TrialEvidence) -> str:
     if evidence.faulted:
-        return f"{subject(evidence.faulted)} is not safe{condition(evidence.triggers)}: "
+        lost = evidence.power_loss.lost if evidence.power_loss else ()
+        unsafe = (evidence.call_of(lost[0]) if lost else None) or evidence.faulted
+        return f"{subject(unsafe)} is not safe{condition(evidence.triggers)}: "
     if race := evidence.suspect_race:
         return f"if calls of {joined(call.name for call in race if call.steps)} run concurrently, "
     return "" if diagnostic.trigger is Trigger.NONE else f"{condition([diagnostic.trigger]).lstrip()}, "

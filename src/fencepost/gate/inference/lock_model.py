@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.inference.baseline import GIVE_UP_ADVICE, Baseline
 from fencepost.gate.inference.baseline_process import Waiting
@@ -105,16 +106,16 @@ class LockModel(Model):
         return super().excused(call, reply) or is_among(reply, declared)
 
 
-def reduced_coverage_warnings(target: Target, model: LockModel) -> Iterator[str]:
-    """Yield a warning for each thing that a file would get checked more thoroughly if it had no lock."""
+def report_reduced_coverage(target: Target, model: LockModel) -> None:
+    """Name each thing that would be checked more thoroughly if the file had no lock."""
     acquire = model.lock.acquire.function
     release = model.lock.release.function
     cause = f"{target.function(acquire).line}: {acquire}() and {release}() hold a lock in the handle"
     remedy = "in a second check file without these two"
     if others := [f"{name}()" for name in model.operations if name not in (acquire, release)]:
-        yield f"{cause}, so most techniques skip {', '.join(others)}; also check the other operations {remedy}"
+        post(Topic.ADVICE, f"{cause}, so most techniques skip {', '.join(others)}; also check them {remedy}")
     if target.effects:
-        yield f"{cause}, so the calls of EFFECTS are not checked; check them {remedy}"
+        target.effects.abandon_all(f"{acquire}() and {release}() hold a lock in the handle")
 
 
 def example_calls(target: Target) -> Mapping[str, list[Call]]:

@@ -3,9 +3,11 @@
 The test is an experiment in the baseline: undo a write in one table, key or file only, and make the probes again.
 """
 
+import glob
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from fnmatch import fnmatchcase
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.inference.inferred import InferredModel
@@ -25,34 +27,44 @@ _AUXILIARY_NAME = re.compile(
     re.IGNORECASE,
 )
 """Data with such a name only serves the other data, so nobody expects an operation to return it."""
+_GENERATED = re.compile(r"\b(?=[a-f-]*\d)[\da-f-]+\b")
 
 
-def unobserved_data_warnings(target: Target, model: InferredModel) -> Iterator[str]:
-    """Yield a warning for each operation that writes such data. With ``observe``, the user has chosen what matters."""
+def unobserved_data_gaps(target: Target, model: InferredModel) -> Iterator[str]:
+    """Yield a gap for each operation that writes such data. With ``observe``, the user has chosen what matters."""
     if target.observer:
         return
     for name, parts in _unobserved_parts(target, model).items():
-        shown = [_description(part) for part in parts[:MAX_NAMED_PARTS]]
+        shown = [str(_as_shown(part)) for part in parts[:MAX_NAMED_PARTS]]
         if len(parts) > MAX_NAMED_PARTS:
             shown.append(f"{len(parts) - MAX_NAMED_PARTS} more")
+        patterns = [*target.options.unchecked, *dict.fromkeys(map(_pattern_for, parts))]
         yield (
             f"{target.function(name).line}: {name}() changes {' and '.join(shown)}, but no result depends on that;"
-            " unless that data is a cache, it is not checked, so add an operation that returns it, or define observe()"
+            f" add an operation that returns it, or if it does not matter, write UNCHECKED = {patterns}"
         )
 
 
-def _description(part: Part) -> str:
-    """Describe a part for a warning. A file has the same name as in a timeline."""
-    if part.kind is PartKind.FILE:
-        part = part._replace(name=display_name(part.name))
-    return str(part)
+def _as_shown(part: Part) -> Part:
+    """A file has the same name as in a timeline."""
+    return part._replace(name=display_name(part.name)) if part.kind is PartKind.FILE else part
+
+
+def _pattern_for(part: Part) -> str:
+    """Return a pattern that also matches the namesakes of other runs, such as "seen:*" for "seen:5f3a-17"."""
+    pattern = glob.escape(_as_shown(part).name)
+    return pattern if part.kind is PartKind.TABLE else _GENERATED.sub("*", pattern)
+
+
+def _is_declared(target: Target, part: Part) -> bool:
+    return any(fnmatchcase(_as_shown(part).name, pattern) for pattern in target.options.unchecked)
 
 
 def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Part]]:
     observed: set[Part] = set()
     suspects: dict[str, set[Part]] = {}
     for step in model.search.kept.values():
-        parts = [part for part in step.imprint.changed_data if part not in observed]
+        parts = [part for part in step.imprint.changed_data if not (part in observed or _is_declared(target, part))]
         for part in parts[:MAX_EXPERIMENTS_PER_STEP]:
             if _is_observed(target, model, step, part):
                 observed.add(part)

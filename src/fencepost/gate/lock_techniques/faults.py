@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import Connection
 
-from fencepost.base.errors import Unsupported
 from fencepost.gate.building_blocks.forked_calls import Death, call_or_die
 from fencepost.gate.engine.client_processes import Client, as_made_by
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
@@ -204,7 +203,8 @@ class ForkHolder(Technique):
 
     def run(self, context: CheckContext) -> None:
         if context.part == _CHILD_CALLS:
-            raise Unsupported("the handle holds a lock, so a child only closes it or exits")
+            context.coverage.limit = "the handle holds a lock, so a child only closes it or exits"
+            return
         model = model_of(context.target)
         start = next(start for start in starts(context.target) if start.holder == FIRST_CLIENT)
         fault = partial(_end_child, _ENDINGS_BY_PART[context.part])

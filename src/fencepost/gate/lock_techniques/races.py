@@ -53,7 +53,7 @@ class _Race:
 class InterleaveHolders(Technique):
     name = Interleave.name
     summary = Interleave.summary
-    profile = Profile(needs_exploration=False)
+    profile = Profile(needs_exploration=False, runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
         return target.model.operations

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.notices import Notice, Topic
+from fencepost.base.notices import Notice
 from fencepost.base.pytest_private import suppress_interrupt_banner
 from fencepost.base.verdicts import Verdict
 from fencepost.findings.accepted import AcceptedGateFinding
@@ -28,7 +28,7 @@ from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome, path_of
 from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
-from fencepost.gate.report.verdict import decide, explain_blind_spots, explain_unknown, unreached_operations
+from fencepost.gate.report.verdict import decide, explain_unknown, gaps_in
 from fencepost.gate.results import Result, Status
 from fencepost.gate.runner import RunnerContext
 
@@ -111,7 +111,7 @@ class GatePlugin:
                 self._may_omit_checks = True
                 raise session.Failed(session.shouldfail)
         for file in self._files:
-            self._record_blind_spots(file)
+            self._tell_pytest_of_gaps(file)
         return True
 
     @pytest.hookimpl(tryfirst=True)
@@ -149,6 +149,11 @@ class GatePlugin:
             self._report(verdict, session)
         finally:
             self._pool.shutdown()
+
+    @property
+    def _is_finished(self) -> bool:
+        """Whether each selected check has an outcome."""
+        return not (self._pending or self._was_aborted)
 
     @property
     def _ran_all_checks(self) -> bool:
@@ -204,20 +209,19 @@ class GatePlugin:
         self._outcomes.append(item.outcome)
         self._pending.pop(item.nodeid, None)
 
-    def _record_blind_spots(self, file: TargetFile) -> None:
+    def _tell_pytest_of_gaps(self, file: TargetFile) -> None:
+        """Add a test that fails, so that JUnit XML is green only if the verdict is. Other reports list the gaps."""
         outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
-        for operation in unreached_operations(outcomes):
-            self._log.add(Notice(Topic.GAP, messages.unreached_operation(file.label, operation)))
-        if reason := explain_blind_spots(outcomes, strict=self._settings.strict):
-            item = file.unjudged_item(Result(Status.ERROR, reason))
+        gaps = gaps_in(outcomes, is_finished=True)
+        if gaps and not any(outcome.result.failed for outcome in outcomes):
+            item = file.unjudged_item(Result(Status.ERROR, messages.not_checked(gaps)))
             item.execute()
-            self._record(item)
+            item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)
 
     def _decide(self) -> Verdict:
         """Return the verdict. If it does not follow from the outcomes alone, add the reason to the errors."""
-        is_finished = not (self._pending or self._was_aborted)
-        verdict = decide(self._outcomes, is_finished=is_finished, strict=self._settings.strict)
-        if verdict is Verdict.UNKNOWN and is_finished:
+        verdict = decide(self._outcomes, is_finished=self._is_finished, strict=self._settings.strict)
+        if verdict is Verdict.UNKNOWN and self._is_finished:
             self._errors += explain_unknown(self._outcomes)
         if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
             self._errors.append(messages.FILE_CHANGED)
@@ -238,7 +242,7 @@ class GatePlugin:
         """Update the file of accepted findings. Return the verdict, which cannot be ``VALID`` if that fails."""
         acceptance = self._settings.acceptance
         name = relative_path(acceptance.path)
-        if self._was_aborted or self._pending:
+        if not self._is_finished:
             self._update = f"{name} is unchanged, because the run is incomplete"
             return verdict
         try:
@@ -251,16 +255,17 @@ class GatePlugin:
     def _report(self, verdict: Verdict, session: pytest.Session) -> None:
         settings = self._settings
         positions = {item.nodeid: position for position, item in enumerate(session.items)}
+        # In the order of collection, which unlike that of completion is the same in every run.
+        outcomes = sorted(self._outcomes, key=lambda outcome: positions[outcome.test_id])
         run = Run(
             verdict=verdict,
-            # In the order of collection, which unlike that of completion is the same in every run.
-            outcomes=sorted(self._outcomes, key=lambda outcome: positions.get(outcome.test_id, len(positions))),
+            outcomes=outcomes,
             directory=settings.results,
             seed=settings.seed,
             effort=settings.effort,
             strict=settings.strict,
             warnings=self._log.warnings,
-            unchecked=self._log.unchecked,
+            gaps=gaps_in(outcomes, is_finished=self._is_finished),
             errors=self._errors,
             unfinished=[(item.file.label, item.check) for item in self._pending.values()],
             earlier_failures=self._failures_not_retried(),

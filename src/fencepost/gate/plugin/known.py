@@ -51,9 +51,9 @@ def _passes(name: str, outcomes: Sequence[CheckOutcome]) -> bool:
     if not results:
         return True  # the technique does not apply to the file, so the entry is stale
     # The failure may be in what a check has left out: strace may be missing, for example.
-    has_gap = any(result.status is Status.SKIPPED and result.is_applicable for result in results)
+    is_partial = any(result.status is Status.SKIPPED and result.is_applicable for result in results)
     statuses = {result.status for result in results}
-    return Status.PASSED in statuses and not has_gap and Status.KNOWN not in statuses
+    return Status.PASSED in statuses and not is_partial and Status.KNOWN not in statuses
 
 
 def _matches_file(name: str, path: Path) -> bool:

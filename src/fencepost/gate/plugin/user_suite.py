@@ -19,7 +19,7 @@ from fencepost.gate.report import messages
 from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.presentation import outcome_text
-from fencepost.gate.report.verdict import passes
+from fencepost.gate.report.verdict import gaps_in, passes
 from fencepost.gate.results import Check, Status, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
 from fencepost.gate.settings import RunSettings
@@ -35,15 +35,16 @@ def make_test(file: Path, seed: int | None, effort: float, policy: Policy) -> Ca
     atexit.register(runner.close)  # the checks are needed during collection, when no fixture can own the runner
     chosen_seed = random_seed() if seed is None else seed
 
+    reported_gaps: set[str] = set()
+
     @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.detail}")
     def test(check: Check, pytestconfig: pytest.Config) -> None:
         check = replace(check, seed=chosen_seed, effort=effort)
         outcome = CheckOutcome(
             f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments
         )
-        _report_to_pytest(
-            acceptance.judge(outcome, file).unless_contradicted(), verbose=pytestconfig.get_verbosity() > 0
-        )
+        outcome = acceptance.judge(outcome, file).unless_contradicted()
+        _report_to_pytest(outcome, reported_gaps, verbose=pytestconfig.get_verbosity() > 0)
 
     return test
 
@@ -60,16 +61,17 @@ def _import_path_of_tests(file: Path) -> str:
     return os.pathsep.join(filter(None, [*added, os.environ.get("PYTHONPATH")]))
 
 
-def _report_to_pytest(outcome: CheckOutcome, *, verbose: bool) -> None:
-    """Fail or skip the current test, or return if the check passed."""
+def _report_to_pytest(outcome: CheckOutcome, reported_gaps: set[str], *, verbose: bool) -> None:
+    """Fail or skip the current test, or return if the check passed. A gap fails only the first test that meets it."""
     __tracebackhide__ = True  # pytest then attributes a skip to the test
     result = outcome.result
     if not passes(result.status, strict=False):
         pytest.fail(outcome_text(outcome, verbose=verbose), pytrace=False)
     if result.status is Status.WARNING:
         _warn(outcome_text(outcome, verbose=verbose))
-    if result.unseen_drivers:
-        pytest.fail(f"error: {messages.unseen_drivers(result.unseen_drivers)}", pytrace=False)
+    if gaps := [gap for gap in gaps_in([outcome], is_finished=False) if gap not in reported_gaps]:
+        reported_gaps.update(gaps)
+        pytest.fail(messages.not_checked(gaps), pytrace=False)
     if outcome.is_accepted:
         pytest.xfail(f"accepted: {result.message}")
     if result.status is Status.SKIPPED and not result.stats.tried_anything:
@@ -79,7 +81,7 @@ def _report_to_pytest(outcome: CheckOutcome, *, verbose: bool) -> None:
 def _show_notice(notice: Notice) -> None:
     if notice.topic is Topic.ADVICE:
         _warn(one_line(notice.text))
-    else:
+    elif notice.topic is not Topic.GAP:
         messages.print_notice(notice)
 
 

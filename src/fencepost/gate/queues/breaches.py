@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.queues.judges import judge_of, judged_by
+from fencepost.gate.queues.unrepeated import Unrepeated
 from fencepost.gate.violations.violation import OwnHandles, Violation
 from fencepost.model.queues.guarantees import NO_EXCEPTIONS
 
@@ -15,8 +16,9 @@ class Breaches:
 
     def __init__(self, context: CheckContext) -> None:
         self.found: list[Violation] = []
+        self.unrepeated: list[Violation] = []
         self.trusts_snapshots = True
-        """False once a breach has not repeated without one. Each trial must then start on an empty storage."""
+        """False once a breach has repeated with a snapshot, but not without one. Trials must then do without."""
         self._target = context.target
 
     def run(self, trials: Callable[[], object], repeats: Callable[[Violation], bool]) -> None:
@@ -24,6 +26,7 @@ class Breaches:
 
         ``repeats`` returns whether a breach also happens from an empty storage, without any snapshot.
         """
+        suspicion: Violation | None = None
         while True:
             try:
                 trials()
@@ -33,9 +36,13 @@ class Breaches:
                 if not self.trusts_snapshots or violation.layout == OwnHandles() or repeats(violation):
                     self.found.append(violation)
                     self._target.model = judge_of(self._target).waiving([violation.guarantee])
-                else:
+                elif suspicion:
                     self.trusts_snapshots = False
+                    suspicion = None
+                else:
+                    suspicion = violation
             else:
+                self.unrepeated += filter(None, [suspicion])
                 return
 
 
@@ -44,7 +51,7 @@ def collecting_breaches(context: CheckContext) -> Iterator[Breaches]:
     """At the end of the context, raise one violation that names the guarantees of the others.
 
     A check has room for a single finding. An exception often stands in front of a worse bug, so it comes last. So does
-    a guarantee that sequential calls break, which has a finding already, and a mere warning.
+    a guarantee that sequential calls break, which has a finding already.
     """
     judge = judge_of(context.target)
     breaches = Breaches(context)
@@ -56,9 +63,8 @@ def collecting_breaches(context: CheckContext) -> Iterator[Breaches]:
     found = [violation for violation in breaches.found if not context.pass_over(violation)]
     if found:
         lesser = {NO_EXCEPTIONS, *(breach.guarantee for breach in judge.known)}
-        first, *others = sorted(found, key=lambda violation: (_is_advice(violation), violation.guarantee in lesser))
+        first, *others = sorted(found, key=lambda violation: violation.guarantee in lesser)
         raise replace(first, also_broken=[other.guarantee.name for other in others if other.guarantee])
-
-
-def _is_advice(violation: Violation) -> bool:
-    return violation.guarantee is not None and violation.guarantee.is_advice
+    for suspicion in breaches.unrepeated:
+        if not context.pass_over(suspicion):
+            raise Unrepeated.of(suspicion).error()

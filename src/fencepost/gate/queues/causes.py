@@ -158,9 +158,9 @@ class _Inquest:
     def notes(self) -> Iterator[str]:
         if self._guarantee == NO_JOB_LOST:
             yield f"{self._harmed!r} is the missing job; sweeps and claims for another day and a half miss it, too"
-        value = self._judge.terms.values.chosen
-        if value and PUT(PLAIN_JOB) in calls_of(self._operations):
-            yield f"{PLAIN_JOB!r} is put with the usual values, not with {value.label}"
+        values = self._judge.terms.values
+        if values.chosen and PUT(PLAIN_JOB) in calls_of(self._operations):
+            yield f"{PLAIN_JOB!r} is put with the usual values, not with {values.label}"
 
     def _culprit(self) -> Step:
         guarantee = self._guarantee

@@ -1,6 +1,7 @@
 """Where a measurement differs from what the check file states, or would excuse what the file does not allow.
 
-The judge follows the measurement, since the queue may well mean it. But each such difference is a warning.
+The judge follows the measurement, since the queue may well mean it. But no such difference is green: it is a
+finding if some calls demonstrate it, and otherwise a gap.
 """
 
 import math

@@ -1,13 +1,16 @@
 """The experiments of which the measurements of a queue are made. Time is simulated, so even a month passes at once."""
 
 import math
+import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from fencepost.base.errors import ConfigError
+from fencepost.drivers.files.patch import ignoring_files
 from fencepost.gate.engine.session import Session
+from fencepost.gate.inference.imprints import Digest, digests_of
 from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.target.operations import operation_error
 from fencepost.model.base import WAIT, Call, Ticket
@@ -19,12 +22,14 @@ from fencepost.model.queues.habits import MIN_LEASE_S, UNLIMITED, Habits
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.roles import CLAIM, PUT, Role
 from fencepost.model.queues.terms import Terms
+from fencepost.storage.parts import Part
 
 JOB = JOB_NAMES[0]
 LONGEST_S = 30 * DAY_S
 COVERED_BACKOFFS = 6  # later ones can take days
 WAITS_PER_LIFE = 8  # a sequence and its drain must end before the job expires
 PRECISION = 1.03
+MIN_FREE_BYTES = 2**20
 ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
 
 
@@ -33,7 +38,8 @@ class Experiment:
 
     def __init__(self, session: Session, judge: QueueJudge) -> None:
         session.go_to(None)
-        self._latest = Ticket(0)
+        self.latest = Ticket(0)
+        """The ticket of the latest claim that has got a job."""
         self._session = session
         self._judge = judge
 
@@ -44,7 +50,7 @@ class Experiment:
         operation = self._session.invoker.call(call, self._judge.client_for(call))
         self._session.call_log.completed.append(operation)  # for the report, if a later call hangs
         if call.ticket and has_claimed(operation):
-            self._latest = call.ticket
+            self.latest = call.ticket
         return operation
 
     def follow(self, calls: Iterable[Call]) -> Experiment:
@@ -59,7 +65,7 @@ class Experiment:
 
     @property
     def _next_claim(self) -> Call:
-        return claim(Ticket(self._latest.number + 1))
+        return claim(Ticket(self.latest.number + 1))
 
     def claim(self) -> object:
         """Return the job that the next worker gets, or None."""
@@ -73,7 +79,7 @@ class Experiment:
 
     def answer(self, role: Role, ticket: Ticket | None = None) -> object:
         """Call a role, by default with the latest ticket."""
-        return self.call(role(ticket or self._latest)).result
+        return self.call(role(ticket or self.latest)).result
 
     def is_accepted(self, role: Role) -> bool:
         answer = self.answer(role)
@@ -116,7 +122,20 @@ class Laboratory:
         self.habits = replace(self.habits, **habits)
 
     def mistake(self, role: Role, reason: str) -> ConfigError:
-        return operation_error(self.session.target.function(role.name), reason, remedy=role.usage)
+        """Return the error for a role that fails. The usual form of the role is only the last guess at the cause."""
+        target = self.session.target
+        remedy = role.usage
+        if target.function("open").returns_nothing:
+            remedy = "make open() return the handle"
+        elif target.storage.kind is None and shutil.disk_usage(self.session.directory).free < MIN_FREE_BYTES:
+            remedy = f"the disk of {self.session.directory.parent} is full"
+        return operation_error(target.function(role.name), reason, remedy=remedy)
+
+    def stored(self) -> dict[Part, Digest]:
+        """Return what has been committed. The handles stay open, so that their tickets stay good."""
+        storage = self.session.storage
+        with ignoring_files():
+            return digests_of(storage.logical_content(storage.snapshot(self.session.directory)))
 
     def empty(self) -> Experiment:
         return Experiment(self.session, QueueJudge(self.terms))
@@ -166,7 +185,7 @@ class Laboratory:
     def _recipes(self) -> Iterator[Calls]:
         pause = wait(self.habits.long_s)
         chores = self.habits.chores
-        yield from [(), chores, (pause,), (pause, *chores), (POLL,), (pause, POLL)]
+        yield from [(), chores, (pause,), (pause, *self.habits.sweeps), (pause, *chores), (POLL,), (pause, POLL)]
         # A backoff may follow, or the first sweep may only mark the job.
         yield from [(pause, *chores, pause), (pause, POLL, pause), (pause, *chores) * 2, (pause, *chores) * 3]
         yield (pause, *chores, POLL) * 3

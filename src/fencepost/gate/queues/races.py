@@ -82,7 +82,9 @@ class QueueRaces(Technique):
     name = interleave.Interleave.name
     summary = interleave.Interleave.summary
     profile = Profile(
-        races_in_threads=True, priorities=dict.fromkeys([CLAIM.name, SWEEP.name, SECOND_OPEN], Priority.LIKELY)
+        races_in_threads=True,
+        runs_in_chaos=True,
+        priorities=dict.fromkeys([CLAIM.name, SWEEP.name, SECOND_OPEN], Priority.LIKELY),
     )
 
     def __init__(self, exploration: QueueExploration) -> None:

@@ -16,7 +16,9 @@ A breach is shrunk at once. Its trigger then excuses it, and the same sequence i
 
 Invariants:
 
-- A breach counts only if it repeats on new handles. Otherwise, handles are not reused from then on.
+- A breach is a finding only if it repeats on new handles. A reused handle has had the storage reset under it, as no
+  real one has. So if its whole past fails a second time, the breach is put down to that, and handles are no longer
+  reused. Any other breach that does not repeat is kept, and makes the verdict unknown.
 - The budget counts calls and their statements, so the same queue gets the same search on any machine.
 """
 
@@ -34,8 +36,9 @@ from fencepost.gate.queues.causes import Step, steps_of
 from fencepost.gate.queues.judges import judge_of, judged_by
 from fencepost.gate.queues.moves import Move, ending, moves_from
 from fencepost.gate.queues.sequences import Reached, before_the_drain, calls_of, make, quickly
-from fencepost.gate.queues.shrinking import REPETITIONS, repeated, shortest
+from fencepost.gate.queues.shrinking import confirmed, repeated, shortest
 from fencepost.gate.queues.stages import Company, Phase, company_of, features_of, jobs_in, key_of, outline_of
+from fencepost.gate.queues.unrepeated import Unrepeated
 from fencepost.gate.violations.timeline import operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
@@ -47,7 +50,7 @@ from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.triggers import LATE, KnownBreach, event_of
 
 WORK_ON_FILES = 50_000
-WORK_ON_A_SERVER = 4_000
+WORK_ON_A_SERVER = 4_600
 EVENTS_PER_CALL = 5  # a call with more statements, or file operations, counts as more work
 MIN_SEQUENCES = 120  # at any effort; fewer would not reach the situations for races and kills
 SHARES = {Company.DISTINCT: 1, Company.PLAIN: 0.5, Company.EQUAL: 0.25}  # of these budgets
@@ -62,6 +65,8 @@ class Witness:
     calls: Calls
     known: tuple[KnownBreach, ...]
     """The breaches that were excused when it was found."""
+    seen: Unrepeated
+    """What to report if the calls pass in their own check."""
 
 
 @dataclass
@@ -75,8 +80,8 @@ class Findings:
     known: tuple[KnownBreach, ...] = ()
     sequences: int = 0
     moves_left: int = 0
-    unrepeated: list[Guarantee] = field(default_factory=list)
-    """The guarantees that a sequence has broken, but not when it was repeated."""
+    unrepeated: dict[str, Unrepeated] = field(default_factory=dict)
+    """By the name of its guarantee: the first breach that did not happen again."""
     tested: Counter[str] = field(default_factory=Counter)
 
 
@@ -134,6 +139,8 @@ class _Search:
         self._findings = Findings()
         self._keys: set[Hashable] = set()
         self._causes: set[tuple[Guarantee, str]] = set()
+        self._on_open_handles: list[Calls] = []
+        """The sequences since the last breach, which has closed the handles."""
         self._frontiers = {company: _Frontier() for company in SHARES}
 
     @property
@@ -178,20 +185,37 @@ class _Search:
     def _follow(self, calls: Calls) -> Reached | None:
         """Make a sequence, and return where it has led before its ending. None if it fails only now and then."""
         while True:
+            self._on_open_handles.append(calls)
             try:
                 return quickly(self._session, partial(self._make, calls))
             except Violation as suspicion:
                 if suspicion.guarantee is None:
                     raise
-                suspected = suspicion.guarantee
-                violation = repeated(self._session, calls_of(before_the_drain(suspicion)), REPETITIONS)
+                seen = Unrepeated.of(suspicion)
+                violation = confirmed(self._session, suspicion)
             if violation:
                 self._learn(shortest(self._session, violation))
-            elif self._session.reuse.is_allowed:
+            elif self._session.reuse.is_allowed and self._fails_on_reused_handles():
                 self._session.reuse.forbid()
             else:
-                self._findings.unrepeated.append(suspected)
+                self._findings.unrepeated.setdefault(seen.guarantee, seen)
+                self._on_open_handles.clear()
                 return None
+            self._on_open_handles.clear()
+
+    def _fails_on_reused_handles(self) -> bool:
+        """Repeat all that the handles of the last breach had been through, and return whether that fails again."""
+        session = self._session
+        counts = (self._work, session.trials, session.tested.copy())
+        try:
+            with session.reuse.on_new_handles(), session.reuse.on_reused_handles():
+                for calls in self._on_open_handles:
+                    self._make(calls)
+        except Exception:  # noqa: BLE001 - a breach, or a storage that cannot be restored under the handles
+            return True
+        finally:  # repetitions are no new evidence, and must not use up the budget
+            self._work, session.trials, session.tested = counts
+        return False
 
     def _make(self, calls: Calls) -> Reached:
         trial = Trial(self._session)
@@ -225,7 +249,7 @@ class _Search:
         cause = (guarantee, unfenced or "".join(roles[-1:]))
         if cause not in self._causes and not is_known_bug:
             self._causes.add(cause)
-            self._findings.witnesses.append(Witness(guarantee, calls_of(body), judge.known))
+            self._findings.witnesses.append(Witness(guarantee, calls_of(body), judge.known, Unrepeated.of(violation)))
 
         trigger = (LATE + unfenced,) if unfenced else _trigger_in(judge, earlier)
         if sum(each.guarantee == guarantee for each in judge.known) >= MAX_TRIGGERS:

@@ -1,7 +1,7 @@
 """The technique ``guarantees``, which reports what the search has found while the file was loading."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
@@ -11,9 +11,10 @@ from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, disc
 from fencepost.gate.queues.search import Findings, Witness, search
 from fencepost.gate.queues.shrinking import REPETITIONS, for_report, repeated
 from fencepost.gate.queues.survey import Survey
-from fencepost.gate.queues.table import UNREPEATED, broken_in, tested_in, unrepeated_in, why_impossible, why_not_tried
+from fencepost.gate.queues.table import broken_in, tested_in, unrepeated_in, why_impossible, why_not_tried
 from fencepost.gate.results import Priority
 from fencepost.gate.stats import Stat
+from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
 from fencepost.gate.violations.violation import Violation
@@ -23,8 +24,8 @@ from fencepost.model.queues.guarantees import BY_NAME, GUARANTEES, NO_EXCEPTIONS
 from fencepost.model.queues.judge import QueueJudge
 
 SEQUENCES = Stat("stories", plural="call sequences", singular="call sequence")
-STATES = Stat("states", is_trial=False)
-MOVES_LEFT = Stat("moves left", plural="moves left to a higher effort", is_trial=False)
+STATES = Stat("states", plural="stages of the jobs", singular="stage of the jobs", is_trial=False)
+MOVES_LEFT = Stat("moves left", plural="sequences left to a higher effort", is_trial=False)
 KEPT = Stat("guarantees kept", singular="guarantee kept")
 
 SEARCH = "search"
@@ -35,7 +36,7 @@ class Sequential(Technique):
     """A part is a guarantee, a further cause of its breach as in "one-holder 2", or a discrepancy."""
 
     name = "guarantees"
-    summary = "Searches the states of two jobs with sequential calls, and judges what the callers are told."
+    summary = "Takes two jobs through their stages with sequential calls, and judges what the callers are told."
     profile = Profile(
         injects_faults=False,
         checks_the_model=True,
@@ -48,12 +49,16 @@ class Sequential(Technique):
         self._survey = survey
         self._terms = survey.terms
         self._witnesses = _by_part(survey.findings.witnesses if survey.findings else ())
+        self._unrepeated = survey.findings.unrepeated if survey.findings else {}
         self._shown = {each.demonstration.part: each for each in discrepancies(self._terms) if each.demonstration}
 
     def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
         checked = [each for each in GUARANTEES if each not in self._terms.options.waived]
         checked = [each for each in checked if not why_impossible(each, self._survey)]
-        return list(dict.fromkeys([*(each.name for each in checked), *self._witnesses, *self._shown]))
+        return self._with_problems(each.name for each in checked)
+
+    def _with_problems(self, parts: Iterable[str]) -> list[str]:
+        return list(dict.fromkeys([*parts, *self._witnesses, *self._unrepeated, *self._shown]))
 
     def run(self, context: CheckContext) -> None:
         findings = self._survey.findings
@@ -64,35 +69,40 @@ class Sequential(Technique):
             _count(context, findings)
         if witness := self._witnesses.get(context.part):
             violation = _breach(context, QueueJudge(self._terms, witness.known), witness.calls)
-            raise violation or Unsupported("some calls have broken this guarantee, but not when they were repeated")
+            raise violation or witness.seen.error()
+        if unrepeated := self._unrepeated.get(context.part):
+            raise unrepeated.error()
         if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
             self._demonstrate(context, findings, discrepancy, discrepancy.demonstration)
             return
-        self._require_evidence(BY_NAME[context.part])
-        if context.part not in broken_in(self._survey):  # as with another value
+        self._require_evidence(context, BY_NAME[context.part])
+        if context.part not in broken_in(self._survey) | unrepeated_in(self._survey):  # as with another value
             context.stats[KEPT] += 1
 
     def _demonstrate(
         self, context: CheckContext, findings: Findings, discrepancy: Discrepancy, demonstration: Demonstration
     ) -> None:
-        """Raise the discrepancy as a warning with a reproducer. If a known breach is in the way, only post it."""
+        """Raise the discrepancy as a finding. If a known breach is in the way, it is a gap."""
         judge = QueueJudge(replace(self._terms, habits=demonstration.habits), findings.known)
         violation = _breach(context, judge, demonstration.calls)
         if violation is None:
-            post(Topic.GAP, discrepancy.text)
+            _post_gap(context, f"{discrepancy.text}; {demonstration.remedy}")
             return
-        guarantee = replace(discrepancy.guarantee, breach=discrepancy.text, remedy=demonstration.remedy)
-        guarantee = replace(guarantee, waiver="", is_advice=True)
+        guarantee = replace(discrepancy.guarantee, breach=discrepancy.text, remedy=demonstration.remedy, waiver="")
         named = [each for each in violation.operations if each.call.function == str(demonstration.culprit)]
         raise replace(violation, guarantee=guarantee, culprit=named[-1] if named else violation.culprit, notes=())
 
-    def _require_evidence(self, guarantee: Guarantee) -> None:
-        """Skip a guarantee that no sequence could break. That limits the verdict if the user must be relying on it."""
-        if guarantee.name in unrepeated_in(self._survey):
-            raise Unsupported(UNREPEATED)
-        if not tested_in(self._survey)[guarantee.name]:
-            is_relied_on = guarantee == NO_JOB_LOST or guarantee in self._terms.options.required
-            raise (Unsupported if is_relied_on else NotApplicable)(why_not_tried(guarantee, self._survey))
+    def _require_evidence(self, context: CheckContext, guarantee: Guarantee) -> None:
+        """Skip a guarantee that no sequence could break. That is a gap if the user must be relying on it."""
+        if tested_in(self._survey)[guarantee.name]:
+            return
+        reason = why_not_tried(guarantee, self._survey)
+        text = f"{guarantee.name} was not tried: {reason}"
+        if guarantee in self._terms.options.required:
+            _post_gap(context, f"{text}; change that, or do not require it")
+        elif guarantee == NO_JOB_LOST:
+            _post_gap(context, f'{text}; or else write waive="{guarantee.name}"')
+        raise NotApplicable(reason)
 
     def _repeat_unfinished(self, context: CheckContext) -> None:
         """A call has hung, or has ended the process. Let that happen again, in a check that can report it."""
@@ -110,7 +120,7 @@ class SequentialWithValue(Sequential):
         self._shown = {part: each for part, each in self._shown.items() if each.text not in shown}
 
     def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
-        return [SEARCH, *self._witnesses, *self._shown]
+        return self._with_problems([SEARCH])
 
     def run(self, context: CheckContext) -> None:
         findings = self._survey.findings
@@ -120,6 +130,10 @@ class SequentialWithValue(Sequential):
             _count(context, findings)
         else:
             super().run(context)
+
+
+def _post_gap(context: CheckContext, text: str) -> None:
+    post(Topic.GAP, f"{location_of(context.target.module, 'MODEL')}: {text}")
 
 
 def _count(context: CheckContext, findings: Findings) -> None:

@@ -34,6 +34,17 @@ def repeated(session: Session, calls: Calls, repetitions: int = 1) -> Violation 
     return None
 
 
+def confirmed(session: Session, suspicion: Violation) -> Violation | None:
+    """Return a violation like this one of the search, if its calls fail again on new handles.
+
+    The search has a shorter drain. If the whole one does not fail, the calls of the shorter one are tried.
+    """
+    if violation := repeated(session, calls_of(before_the_drain(suspicion)), REPETITIONS):
+        return violation
+    violation = repeated(session, _renumbered(suspicion.operations))
+    return violation if violation and violation.guarantee == suspicion.guarantee else None
+
+
 def shortest(session: Session, violation: Violation) -> Violation:
     """Remove calls from before the drain. If fewer break another guarantee, that one is the better explanation."""
     shorter = quickly(

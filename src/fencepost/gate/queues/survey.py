@@ -7,7 +7,7 @@ from typing import Self
 
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.queues.judges import judge_of
-from fencepost.gate.queues.measurement import measure, measure_with_value
+from fencepost.gate.queues.measurement import measure, measure_with_values
 from fencepost.gate.queues.search import Findings, search
 from fencepost.gate.queues.shrinking import shrink
 from fencepost.gate.queues.situations import QueueExploration
@@ -27,15 +27,18 @@ class Survey:
     findings: Findings | None = None
     """None if the search has not come to its end."""
     inherited: tuple[KnownBreach, ...] = ()
-    """For another value than the usual one: the breaches that need no such value, and so are not reported again."""
+    """For other values than the usual ones: the breaches that need fewer of them, and so are not reported again."""
     others: Sequence[Survey] = ()
-    """For the usual values: the survey of each other one."""
+    """For the usual values: the survey of each other choice."""
 
     @property
     def value(self) -> str:
-        """The label of the chosen value, or an empty string for the usual ones."""
-        chosen = self.terms.values.chosen
-        return chosen.label if chosen else ""
+        """The label of the chosen values, or an empty string for the usual ones."""
+        return self.terms.values.label
+
+    @property
+    def is_combination(self) -> bool:
+        return len(self.terms.values.chosen) > 1
 
     def encode(self) -> str:
         return pickle.dumps(self).hex()
@@ -58,14 +61,19 @@ class Survey:
         return QueueExploration(surveyed, findings.paths)
 
 
-def measure_queue(usual: Survey | None, context: CheckContext) -> None:
-    """Output a survey without findings. For another value than the usual ones, pass the survey of those."""
+def measure_queue(earlier: Sequence[Survey], context: CheckContext) -> None:
+    """Output a survey without findings. ``earlier`` has the surveys so far, beginning with that of the usual values."""
     with context.session as session:
-        habits = measure_with_value(session, usual.terms.habits) if usual else measure(session)
+        habits = measure_with_values(session, earlier[0].terms.habits) if earlier else measure(session)
     survey = Survey(replace(judge_of(context.target).terms, habits=habits), context.target.recovered_parts)
-    if usual and usual.findings:
-        recovered_parts = survey.recovered_parts or (usual.recovered_parts if habits.has_one_process else ())
-        survey = replace(survey, recovered_parts=recovered_parts, inherited=usual.findings.known)
+    if earlier:
+        chosen = set(survey.terms.values.chosen)
+        simpler = [each.findings for each in earlier if each.findings and chosen.issuperset(each.terms.values.chosen)]
+        survey = replace(
+            survey,
+            recovered_parts=survey.recovered_parts or (earlier[0].recovered_parts if habits.has_one_process else ()),
+            inherited=tuple(dict.fromkeys(breach for findings in simpler for breach in findings.known)),
+        )
     context.output.append(survey.encode())
 
 

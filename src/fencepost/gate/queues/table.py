@@ -1,4 +1,4 @@
-"""Puts a survey into words: what was measured and searched, why a guarantee was not tried, and what to warn of."""
+"""Puts a survey into words: what was measured and searched, and why a guarantee was not tried."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -23,11 +23,9 @@ from fencepost.model.queues.guarantees import (
 )
 from fencepost.model.queues.habits import MIN_LEASE_S, Habits
 from fencepost.model.queues.options import guarantees_named, names_in
-from fencepost.model.queues.roles import CANCEL, REJECT, missing_role
+from fencepost.model.queues.roles import CANCEL, REJECT, idle_role, missing_role
 from fencepost.model.queues.terms import Terms
 from fencepost.model.queues.values import DELAY
-
-UNREPEATED = "some calls have broken it, but not when they were repeated"
 
 
 def table_of(survey: Survey) -> GuaranteeTable:
@@ -40,11 +38,11 @@ def table_of(survey: Survey) -> GuaranteeTable:
         searched=_searched(survey.findings),
         values=list(_about_the_values(survey)),
         broken=sorted(broken_in(survey)),
-        unrepeated=dict.fromkeys(sorted(unrepeated_in(survey)), UNREPEATED),
+        unrepeated=sorted(unrepeated_in(survey)),
         waived=sorted(each.name for each in waived),
         tested=dict(tested),
         untried={each.name: why_not_tried(each, survey) for each in untried},
-        contradicted={each.guarantee.name: each.text for each in reversed(_discrepancies_in(survey))},
+        contradicted={each.guarantee.name: each.text for each in reversed(discrepancies_in(survey))},
     )
 
 
@@ -62,10 +60,10 @@ def broken_in(survey: Survey) -> set[str]:
 
 
 def unrepeated_in(survey: Survey) -> set[str]:
-    return {guarantee.name for findings in _findings_in(survey) for guarantee in findings.unrepeated}
+    return {name for findings in _findings_in(survey) for name in findings.unrepeated}
 
 
-def _discrepancies_in(survey: Survey) -> list[Discrepancy]:
+def discrepancies_in(survey: Survey) -> list[Discrepancy]:
     found = discrepancies(survey.terms)
     usual = [each.text for each in found]
     for other in survey.others:
@@ -74,26 +72,7 @@ def _discrepancies_in(survey: Survey) -> list[Discrepancy]:
     return found
 
 
-def warnings_of(survey: Survey) -> Iterator[str]:
-    """Yield the discrepancies that no check demonstrates, and the options that have no effect."""
-    terms = survey.terms
-    surveys = (survey, *survey.others)
-    yield from (each.text for each in _discrepancies_in(survey) if each.demonstration is None)
-    for name in names_in(terms.options.require):
-        reasons = [why_impossible(guarantee, survey) for guarantee in guarantees_named(name)]
-        if all(reasons):
-            yield f'require="{name}" has no effect, since {reasons[0]}'
-        elif name != STALE_ACK.name:
-            yield f'require="{name}" has no effect, since only "{STALE_ACK.name}" is not checked by default'
-    for name in names_in(terms.options.waive):
-        reasons = [_what_is_missing(guarantee, each.terms) for guarantee in guarantees_named(name) for each in surveys]
-        if all(reasons):
-            yield f'waive="{name}" has no effect, since {reasons[0]}'
-        elif name == STALE_ACK.name:
-            yield f'waive="{name}" has no effect, since a late ack is allowed by default'
-
-
-def _what_is_missing(guarantee: Guarantee, terms: Terms) -> str:
+def what_is_missing(guarantee: Guarantee, terms: Terms) -> str:
     """Return what the check file would need to define for a guarantee to be tried, if anything."""
     if role := missing_role(guarantee, terms.habits):
         return "no function but ack() ends a job" if role is REJECT else f"there is no {role}()"
@@ -108,8 +87,10 @@ def why_impossible(guarantee: Guarantee, survey: Survey) -> str:
 
 def _why_impossible_on(terms: Terms, guarantee: Guarantee) -> str:
     options = terms.options
-    if reason := _what_is_missing(guarantee, terms):
+    if reason := what_is_missing(guarantee, terms):
         return reason
+    if role := idle_role(guarantee, terms.habits):
+        return f"{role}() changes nothing"
     if guarantee == STALE_ACK and guarantee in options.waived:
         return f'a late ack is allowed, unless you write require="{STALE_ACK.name}"'
     if guarantee in (EXTEND_HOLDS, LEASE_ENDS, STALE_ACK, *FENCED) and not terms.habits.has_takeovers:
@@ -135,23 +116,22 @@ def why_not_tried(guarantee: Guarantee, survey: Survey) -> str:
 def _searched(findings: Findings | None) -> str:
     if findings is None:
         return "until a call did not return"
-    extent = (
-        f"{counted(len(findings.paths), 'state')} of up to two jobs, with {counted(findings.sequences, 'sequence')}"
-    )
+    extent = f"{counted(findings.sequences, 'sequence')} of calls on up to two jobs"
     if findings.moves_left:
-        return f"{extent}; cut short with {counted(findings.moves_left, 'move')} left, for a higher --effort"
-    return f"all {extent}"
+        return f"{extent}; cut short with {findings.moves_left:,} more planned, for a higher --effort"
+    return extent
 
 
 def _about_the_values(survey: Survey) -> Iterator[str]:
-    """Yield a line for the usual values, and one for each other value, with the measurements that it changes."""
+    """Yield a line for the usual values, and one for each other choice, with the measurements that it changes."""
     usual = _measurements(survey.terms)
     if values := survey.terms.values.usual:
         yield f"{listed([value.label for value in values])} as the usual, for all techniques"
     for other in survey.others:
         changes = ", ".join(phrase for phrase in _measurements(other.terms) if phrase not in usual)
         company = ", also beside a job without it" if other.terms.habits.after_plain_put is not None else ""
-        parts = [f"{other.value} for a search and races{company}", changes, f"searched {_searched(other.findings)}"]
+        checks = "together, for a search" if other.is_combination else "for a search and races"
+        parts = [f"{other.value} {checks}{company}", changes, f"searched {_searched(other.findings)}"]
         yield "; ".join(filter(None, parts))
 
 
@@ -173,8 +153,6 @@ def _measurements(terms: Terms) -> list[str]:
         phrases.append(f"claim() raises {habits.empty_error} if there is no job")
     if habits.drops_equal_jobs:
         phrases.append("an equal job is dropped" + ("" if habits.drops_equal_held_jobs else " until the first starts"))
-    if habits.merges_equal_jobs:
-        phrases.append("equal jobs have one id")
     if CANCEL.name in habits.roles and not habits.cancels_held_jobs:
         phrases.append("cancel() refuses a running job")
     return [*phrases, *(f"{role.name}() {role.effect.value}" for role in habits.further_roles)]
@@ -191,5 +169,5 @@ def _about_the_lease(habits: Habits) -> Iterator[str]:
         yield f"the job is back after {habits.lease_s + habits.grace_s:g} s"
     if habits.restart_ends_leases:
         yield "a restart ends each claim"
-    elif habits.sweeps_in_open:
-        yield "open() looks for expired leases"
+    elif habits.needs_restart:
+        yield "an expired job comes back only after a restart"

@@ -7,16 +7,17 @@ from fencepost.base.errors import Unsupported
 from fencepost.gate.building_blocks.random_programs import run_random_programs
 from fencepost.gate.engine.context import CheckContext, CheckCoverage
 from fencepost.gate.queues.kills import QueueKills
+from fencepost.gate.queues.power_loss import QueuePowerLoss
 from fencepost.gate.queues.races import QueueRaces
 from fencepost.gate.queues.sequential import Sequential, SequentialWithValue
 from fencepost.gate.queues.situations import QueueExploration
 from fencepost.gate.queues.survey import Survey
+from fencepost.gate.queues.unrepeated import Unrepeated
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique, Untried
 from fencepost.gate.techniques.clock.technique import Clock
 from fencepost.gate.techniques.crowd.technique import Crowd
 from fencepost.gate.techniques.forks.technique import Forks
-from fencepost.gate.techniques.power_cut.technique import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay
 from fencepost.gate.techniques.threads import Threads
@@ -28,13 +29,14 @@ PROGRAMS = 12
 
 
 def for_value(survey: Survey, usual: Survey, exploration: QueueExploration) -> list[Technique]:
-    """Return the techniques for another value than the usual one."""
-    return [SequentialWithValue(survey, usual), QueueRaces(exploration)]
+    """Return the techniques for other values than the usual ones."""
+    races = [] if survey.is_combination else [QueueRaces(exploration)]
+    return [SequentialWithValue(survey, usual), *races]
 
 
 def for_queue(techniques: Iterable[Technique], survey: Survey, exploration: QueueExploration) -> list[Technique]:
     """Return the techniques of a queue, given those of any other model."""
-    chosen = [Sequential(survey), QueueRaces(exploration), QueueKills(exploration), _FewPrograms(), PowerLoss()]
+    chosen = [Sequential(survey), QueueRaces(exploration), QueueKills(exploration), _FewPrograms(), QueuePowerLoss()]
     # The search replaces the replay. A crowd runs in real time, in which a judge cannot tell whether a lease lasts.
     left_out = {technique.name for technique in chosen} | {Replay.name, Crowd.name, Clock.name}
     for technique in techniques:
@@ -83,8 +85,11 @@ def _run_until_repeated(context: CheckContext, run: Callable[[CheckContext], Non
     except Violation as violation:
         if violation.guarantee is None:
             raise
-        context.random.setstate(choices)
-        context.current_session = None
-        context.coverage = CheckCoverage()
-        run(context)
-        context.coverage.limit = f"a trial has broken {violation.guarantee.name}, but not when it was repeated"
+        seen = Unrepeated.of(violation)
+    else:
+        return
+    context.random.setstate(choices)
+    context.current_session = None
+    context.coverage = CheckCoverage()
+    run(context)
+    raise seen.error()

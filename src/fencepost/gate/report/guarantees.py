@@ -19,7 +19,9 @@ SEQUENCE = "sequence"
 TRIALS_BY_TECHNIQUE = {"programs": SEQUENCE, "interleave": "race", "kill": "kill"}
 """The kinds of trial that a row counts. The sequences of the search are in the ``GuaranteeTable``."""
 
-_REMARKS = {Status.FAILED: "", Status.WARNING: " (a warning)", Status.KNOWN: " (accepted)"}
+NOT_JUDGED = "the order of the jobs, priorities, results, dead letters, and whatever needs a third job"
+
+_REMARKS = {Status.FAILED: "", Status.KNOWN: " (accepted)"}
 
 
 class Standing(StrEnum):
@@ -50,6 +52,7 @@ class QueueSummary:
     rows: Sequence[GuaranteeRow]
     caveats: Sequence[str]
     """Why "kept" says less than it might."""
+    not_judged: str = NOT_JUDGED
 
     @property
     def heading(self) -> str:
@@ -64,7 +67,7 @@ def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]
         stats.update(outcome.result.stats)
     caveats = [stat.explanation for stat, count in stats.items() if count and stat.explanation]
     if any(map(_has_stopped_early, outcomes)):
-        caveats.append("a check has ended at an error that breaks no guarantee, and may not have tried all")
+        caveats.append("a check has ended at an error, and may not have tried all")
     rows = [_row(guarantee, table, outcomes) for guarantee in GUARANTEES]
     return QueueSummary(file, table.measured, table.searched, table.values, rows, caveats)
 
@@ -76,8 +79,7 @@ def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOu
         statuses = statuses or {Status.FAILED}  # as when -x has stopped the run at another one
     for status, remark in _REMARKS.items():
         if status in statuses:
-            text = table.contradicted.get(name, guarantee.sentence) if remark else guarantee.sentence
-            return GuaranteeRow(name, Standing.BROKEN, text + remark)
+            return GuaranteeRow(name, Standing.BROKEN, guarantee.sentence + remark)
     if name in table.waived:
         return GuaranteeRow(name, Standing.WAIVED, guarantee.sentence)
     if name in table.broken:
@@ -85,9 +87,9 @@ def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOu
     if statuses:
         return GuaranteeRow(name, Standing.UNTRIED, "a trial has broken it, but its reproducer has not")
     if name in table.unrepeated:
-        return GuaranteeRow(name, Standing.UNTRIED, table.unrepeated[name])
+        return GuaranteeRow(name, Standing.UNTRIED, "some calls have broken it, but not when they were repeated")
     if name in table.contradicted:
-        return GuaranteeRow(name, Standing.BROKEN, table.contradicted[name] + _REMARKS[Status.WARNING])
+        return GuaranteeRow(name, Standing.BROKEN, table.contradicted[name])
     return _row_by_evidence(guarantee, table, outcomes)
 
 

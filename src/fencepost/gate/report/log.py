@@ -20,8 +20,6 @@ class NoticeLog:
 
     def __init__(self, results_directory: str | Path) -> None:
         self.warnings: list[str] = []
-        self.unchecked: list[str] = []
-        """The warnings that are printed only at the end of the run."""
         self._path = Path(results_directory, FILE_NAME)
         self._seen: set[Notice] = set()
         self._unprinted: list[str] = []
@@ -34,10 +32,7 @@ class NoticeLog:
             self._seen.add(notice)
             if notice.topic is Topic.INTERNAL_ERROR:
                 self._add_internal_error(notice.text)
-            elif notice.topic is Topic.GAP:
-                self.unchecked.append(one_line(notice.text))
-                self.warnings.append(one_line(notice.text))
-            else:
+            elif notice.topic is Topic.ADVICE:  # a gap is a part of the results
                 self._add_warning(notice.text)
 
     def take_unprinted(self) -> list[str]:

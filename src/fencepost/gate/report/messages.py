@@ -24,9 +24,24 @@ def print_notice(notice: Notice) -> None:
 
 def unreached_operation(file: str, operation: str) -> str:
     return (
-        f"{file}: no scenario reaches {operation}(), so that operation is not checked;"
-        " make the model's actions() offer it in a state that the code reaches"
+        f"{file}: no scenario reaches {operation}();"
+        " make the model's actions() offer it in a state that the code reaches, or remove it from the model"
     )
+
+
+def unchecked_option(location: str, option: str, technique: str, reason: str) -> str:
+    return (
+        f"{location}: {option} is set, but `{technique}` cannot run: {reason};"
+        f' unless you can change that, remove the option, or pass -k "not {technique}"'
+    )
+
+
+def no_concurrent_calls(file: Path) -> str:
+    return f"{file.name}: no calls have run concurrently; raise --minutes, or name other techniques with --technique"
+
+
+def not_checked(gaps: Iterable[str]) -> str:
+    return f"not checked: {'; also '.join(gaps)}"
 
 
 def interrupted(unfinished: int) -> str:

@@ -29,8 +29,8 @@ class Run:
     effort: float = 1
     strict: bool = False
     warnings: Sequence[str] = ()
-    unchecked: Sequence[str] = ()
-    """Those of the warnings that name data which no check has looked at."""
+    gaps: Sequence[str] = ()
+    """What the run knows it has not checked. Any of these rules out ``valid``."""
     errors: Sequence[str] = ()
     """The reasons for the verdict that do not follow from any outcome, such as an interruption."""
     unfinished: Sequence[tuple[str, Check]] = ()

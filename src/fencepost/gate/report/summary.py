@@ -22,6 +22,8 @@ def render(run: Run) -> str:
     lines = [f"## Fencepost: {verdict_with_caveats(run.verdict, run.rows)}"]
     for error in run.errors:
         lines += ["", f"**Error:** {markdown_text(error)}"]
+    for gap in run.gaps:
+        lines += ["", f"**Not checked:** {markdown_text(gap)}"]
     for warning in run.warnings:
         lines += ["", f"**Warning:** {markdown_text(warning)}"]
     for group in run.groups:
@@ -37,6 +39,7 @@ def render(run: Run) -> str:
             lines += ["", f"Value: {markdown_text(text)}."]
         lines += ["", "| Guarantee | Status | Details |", "|---|---|---|"]
         lines += [f"| {row.name} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
+        lines += ["", f"Not judged: {queue.not_judged}."]
         for caveat in queue.caveats:
             lines += ["", f"**Note:** {markdown_text(caveat)}"]
     return "\n".join(lines) + "\n"

@@ -77,8 +77,8 @@ class Row:
         return self.unfinished > 0 and self.status.found_nothing
 
     @property
-    def has_gap(self) -> bool:
-        """Whether something that could go wrong was not tried."""
+    def has_limit(self) -> bool:
+        """Whether the method has left out something that could go wrong."""
         if self.stopped_at_accepted:
             return True
         return self.has_skipped_work or (self.status is Status.SKIPPED and not self.skipped)
@@ -145,15 +145,15 @@ def tabulate(outcomes: Iterable[CheckOutcome], unfinished: Iterable[tuple[str, C
 
 
 def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
-    """Say which techniques of a valid run left a gap, or return None if there are none.
+    """Say which techniques of a valid run have met a limit, or return None if there are none.
 
     Scripts read the ``verdict:`` line, so the words up to the colon must not change.
     """
     if verdict is not Verdict.VALID:
         return None
     has_run = {row.technique for row in rows if row.status is not Status.SKIPPED}
-    with_gap = sorted({row.technique for row in rows if row.has_gap})
-    names = [f"part of {technique}" if technique in has_run else technique for technique in with_gap]
+    limited = sorted({row.technique for row in rows if row.has_limit})
+    names = [f"part of {technique}" if technique in has_run else technique for technique in limited]
     return f"not all was tried: {', '.join(names)}" if names else None
 
 

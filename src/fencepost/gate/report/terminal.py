@@ -51,9 +51,9 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     display.write(*_output_lines(run))
     for queue in run.queues:
         display.write("", *_guarantee_lines(queue, display.width))
-    if run.unchecked:
-        label = Text("warning: ", styles.CAUTION)
-        display.write("", *(line for text in run.unchecked for line in styles.hanging(label, text, display.width)))
+    if run.gaps:
+        label = Text("not checked: ", styles.CAUTION)
+        display.write("", *(line for text in run.gaps for line in styles.hanging(label, text, display.width)))
     if run.stale:
         heading = Text(f"stale in {FILE_NAME} (--accept removes these):", styles.STRONG)
         items = [line for text in run.stale for line in styles.hanging(Text("  - "), text, display.width)]
@@ -118,6 +118,7 @@ def _guarantee_lines(queue: QueueSummary, width: int | None) -> list[Text]:
     for row in queue.rows:
         label = (f"{row.standing:<{label_width}}", _STANDING_STYLES[row.standing])
         lines += styles.hanging(Text.assemble(f"  {row.name:<{name_width}}  ", label, "  "), row.text, width)
+    lines += styles.hanging(Text("  not judged: "), queue.not_judged, width)
     for caveat in queue.caveats:
         lines += styles.hanging(Text("  note: "), caveat, width)
     return lines

@@ -1,48 +1,43 @@
-"""Decides the verdict on a run from the outcomes of its checks.
-
-Passing checks prove little if the file has a blind spot: a driver whose statements Fencepost cannot intercept, or an
-operation that writes but never met a fault or a concurrent call. With ``--strict``, an operation that no scenario
-reaches is one, too. ``decide`` does not look for blind spots. Its callers first call ``explain_blind_spots`` and
-record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
-"""
+"""Weighs the outcomes of checks, and finds the gaps that they leave. ``fencepost.base.verdicts`` has the rule."""
 
 from collections.abc import Sequence
 
-from fencepost.base.verdicts import Verdict
+from fencepost.base.verdicts import Verdict, Weight, verdict_of
 from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Result, Status
 from fencepost.gate.stats import SCENARIOS
 
-_VERDICTS = {
-    Status.PASSED: Verdict.VALID,
-    Status.SKIPPED: Verdict.VALID,  # no machine and no target allows every technique; the verdict names the gap
-    Status.WARNING: Verdict.VALID,
-    Status.KNOWN: Verdict.VALID,
-    Status.ERROR: Verdict.UNKNOWN,
-    Status.FAILED: Verdict.INVALID,
+_WEIGHTS = {
+    Status.PASSED: Weight.ADVICE,
+    Status.SKIPPED: Weight.ADVICE,  # no machine and no target allows every technique; the verdict line names it
+    Status.WARNING: Weight.ADVICE,
+    Status.KNOWN: Weight.ADVICE,
+    Status.ERROR: Weight.GAP,
+    Status.FAILED: Weight.BREACH,
 }
-_STRICT_VERDICTS = _VERDICTS | {Status.WARNING: Verdict.INVALID}
+_STRICT_WEIGHTS = _WEIGHTS | {Status.WARNING: Weight.BREACH}
 
 
-def best_verdict(status: Status, *, strict: bool) -> Verdict:
-    """Return the best verdict that a run can have if one of its checks ends with this status."""
-    return (_STRICT_VERDICTS if strict else _VERDICTS)[status]
+def _weight_of(status: Status, *, strict: bool) -> Weight:
+    return (_STRICT_WEIGHTS if strict else _WEIGHTS)[status]
 
 
 def passes(status: Status, *, strict: bool) -> bool:
     """Return whether a check with this status counts as passed, in every report."""
-    return best_verdict(status, strict=strict) is Verdict.VALID
+    return _weight_of(status, strict=strict) is Weight.ADVICE
 
 
-def decide(outcomes: Sequence[CheckOutcome], *, is_finished: bool, strict: bool) -> Verdict:
-    """Return the verdict on a run. It is ``VALID`` only if the run finished, and tested and passed each file."""
-    verdicts = {best_verdict(outcome.result.status, strict=strict) for outcome in outcomes}
-    if Verdict.INVALID in verdicts:
-        return Verdict.INVALID
-    if verdicts != {Verdict.VALID} or not is_finished or _untested_files(outcomes):
-        return Verdict.UNKNOWN
-    return Verdict.VALID
+def decide(outcomes: Sequence[CheckOutcome], *, is_finished: bool, strict: bool, gaps: Sequence[str] = ()) -> Verdict:
+    """Return the verdict on a run. It is ``VALID`` only if the run finished, and tested each file without a gap.
+
+    ``gaps`` are those that do not follow from the outcomes.
+    """
+    weights = [_weight_of(outcome.result.status, strict=strict) for outcome in outcomes]
+    weights += [Weight.GAP for _ in (*gaps, *gaps_in(outcomes, is_finished=is_finished))]
+    if not (is_finished and outcomes) or _untested_files(outcomes):
+        weights.append(Weight.GAP)
+    return verdict_of(weights)
 
 
 def explain_unknown(outcomes: Sequence[CheckOutcome]) -> list[str]:
@@ -66,26 +61,29 @@ def _has_tested(outcome: CheckOutcome) -> bool:
     return outcome.result.stats.tried_anything or outcome.result.status in (Status.WARNING, Status.KNOWN)
 
 
-def explain_blind_spots(outcomes: Sequence[CheckOutcome], *, strict: bool = False) -> str | None:
-    """Explain why a file cannot be called valid although none of its checks failed.
+# Gaps
 
-    Return None if the file has no blind spot, or if a check did fail. All outcomes must belong to the same file.
+
+def gaps_in(outcomes: Sequence[CheckOutcome], *, is_finished: bool) -> list[str]:
+    """Return a line for each thing that the run knows it has not checked.
+
+    A check reports some gaps itself. Others show only once all checks of a file have run to their end.
     """
-    results = [outcome.result for outcome in outcomes]
-    if not results or any(result.failed for result in results):
-        return None
-    file = outcomes[0].file
-    if drivers := {driver for result in results for driver in result.unseen_drivers}:
-        supported = "use sqlite3, psycopg, psycopg2, asyncpg, pg8000, or a Redis client written in Python"
-        return f"{file}: {messages.unseen_drivers(sorted(drivers))}; {supported}"
-    if writers := _untested_writers(results):
-        return "; ".join(f"{file}: {_explain_untested(writer, outcomes)}" for writer in writers)
-    if strict and (operations := unreached_operations(outcomes)):
-        return f"{file}: --strict requires a scenario for {', '.join(f'{name}()' for name in operations)}"
-    return None
+    gaps = []
+    for file in dict.fromkeys(outcome.file for outcome in outcomes):
+        of_file = [outcome for outcome in outcomes if outcome.file == file]
+        results = [outcome.result for outcome in of_file]
+        gaps += [gap for result in results for gap in result.gaps]
+        if drivers := {driver for result in results for driver in result.unseen_drivers}:
+            supported = "use sqlite3, psycopg, psycopg2, asyncpg, pg8000, or a Redis client written in Python"
+            gaps.append(f"{file}: {messages.unseen_drivers(sorted(drivers))}; {supported}")
+        elif is_finished and not any(result.failed for result in results):
+            gaps += [f"{file}: {_explain_untested(writer, of_file)}" for writer in _untested_writers(results)]
+            gaps += [messages.unreached_operation(file, operation) for operation in _unreached_operations(of_file)]
+    return list(dict.fromkeys(gaps))
 
 
-def unreached_operations(outcomes: Sequence[CheckOutcome]) -> list[str]:
+def _unreached_operations(outcomes: Sequence[CheckOutcome]) -> list[str]:
     """Return each operation for which a check has found no scenario, and no other check of the file has had one."""
     operations = {outcome.check.part for outcome in outcomes if outcome.result.is_unreached}
     for outcome in outcomes:
@@ -100,7 +98,7 @@ def _untested_writers(results: Sequence[Result]) -> list[str]:
     writers = {result.writer for result in results if result.writer}
     for result in results:
         writers.difference_update(result.disturbed)
-        # A known failure or a warning shows that the check was effective, so its writer is not a blind spot.
+        # A known failure or a warning shows that the check was effective, so its writer is not a gap.
         if result.writer and result.status.is_problem:
             writers.discard(result.writer)
     return sorted(writers)

@@ -17,10 +17,10 @@ from fencepost.gate.engine.once_per_process import variables_to_restore
 from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.inference.baseline import Baseline
 from fencepost.gate.inference.inferred import InferredModel, with_inferred_model, with_model_from
-from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warnings
+from fencepost.gate.inference.lock_model import LockModel, report_reduced_coverage
 from fencepost.gate.inference.lock_recognition import find_lock
 from fencepost.gate.inference.random_orders import find_random_orders, random_order_warnings
-from fencepost.gate.inference.unobserved import unobserved_data_warnings
+from fencepost.gate.inference.unobserved import unobserved_data_gaps
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Priority, Result, Status, Variants
@@ -140,9 +140,9 @@ class CallSuite(Suite):
             self._complete_model(self._explore_instead(recovering))
             return
         for warning in random_order_warnings(self._target, model.baseline.random_orders):
-            post(Topic.GAP, warning)
-        for warning in unobserved_data_warnings(self._target, model):
-            post(Topic.GAP, warning)
+            post(Topic.ADVICE, warning)
+        for gap in unobserved_data_gaps(self._target, model):
+            post(Topic.GAP, gap)
 
     def _allow_for_random_orders(self, model: InferredModel) -> InferredModel:
         """Return the model, or a new one if the order of some lists must not count."""
@@ -184,8 +184,7 @@ class CallSuite(Suite):
             model = LockModel(self._target, baseline, lock)
             self._target = replace(self._target, model=model)
             self._explorations = {(): Exploration(self._target)}
-            for warning in reduced_coverage_warnings(self._target, model):
-                post(Topic.GAP, warning)
+            report_reduced_coverage(self._target, model)
 
     # Variants of the model
 

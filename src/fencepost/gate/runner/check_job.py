@@ -7,7 +7,7 @@ from random import Random
 
 from fencepost.base.call_sites import raising_stack
 from fencepost.base.errors import ConfigError, Unsupported, exception_chain
-from fencepost.base.notices import post_internal_error
+from fencepost.base.notices import Topic, post, post_internal_error
 from fencepost.findings.accepted import Key
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.building_blocks.atomicity import FIRST_OPEN
@@ -16,7 +16,7 @@ from fencepost.gate.engine.activity import Activity
 from fencepost.gate.engine.context import CheckContext, CheckCoverage
 from fencepost.gate.engine.effect_oracle import UNCOMPARED
 from fencepost.gate.engine.exploration import Exploration
-from fencepost.gate.report import endings
+from fencepost.gate.report import endings, messages
 from fencepost.gate.report.findings import result_of_violation
 from fencepost.gate.report.keys import covers, key_of
 from fencepost.gate.reproducer.draft import Draft
@@ -26,6 +26,8 @@ from fencepost.gate.runner.child import ChildJob, Hang, Workspace
 from fencepost.gate.runner.simplify import with_fixed_schedule, without_faults
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import Stats
+from fencepost.gate.target.syntax import location_of
+from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile
 from fencepost.gate.violations.problems import CallHangs, Problem, ProcessExited
 from fencepost.gate.violations.violation import Violation
@@ -90,9 +92,9 @@ class CheckJob(ChildJob[CheckReport]):
         if report.result.status.found_nothing or not report.result.stopped_at_finding:
             report = self._report_set_aside(context) or report
         if warning and report.result.status.found_nothing:
-            has_gap = report.result.status is not Status.PASSED
+            is_partial = report.result.status is not Status.PASSED
             report = self._report_violation(warning)
-            report = replace(report, result=replace(report.result, stopped_at_finding=has_gap))
+            report = replace(report, result=replace(report.result, stopped_at_finding=is_partial))
         coverage = context.coverage
         result = replace(
             report.result,
@@ -122,7 +124,7 @@ class CheckJob(ChildJob[CheckReport]):
         return warning
 
     def _report_return(self, context: CheckContext) -> CheckReport:
-        """Report an accepted finding if there is one, unless that would hide a gap."""
+        """Report an accepted finding if there is one, unless that would hide a limit."""
         result = endings.completed(context)
         if result.status is not Status.PASSED or not self._passed_over:
             return CheckReport(result)
@@ -157,6 +159,7 @@ class CheckJob(ChildJob[CheckReport]):
     def _report_error(self, context: CheckContext, error: BaseException) -> CheckReport:
         check = self.check
         if isinstance(error, Unsupported):
+            _post_gap_if_asked_for(context.target, check.technique, error)
             return self._report_masked_violation(error) or CheckReport(endings.skipped(error))
         if isinstance(error, ConfigError):
             return CheckReport(Result.from_config_error(error))
@@ -211,6 +214,13 @@ class CheckJob(ChildJob[CheckReport]):
     def _draft(self, violation: Violation) -> Draft:
         target = self.exploration.target
         return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
+
+
+def _post_gap_if_asked_for(target: Target, technique: str, reason: Unsupported) -> None:
+    """A technique that cannot run is a limit of the method, unless the check file makes a promise that needs it."""
+    option = technique.upper()
+    if option in target.options.promises:
+        post(Topic.GAP, messages.unchecked_option(location_of(target.module, option), option, technique, str(reason)))
 
 
 def _count_uncompared_effects(context: CheckContext) -> None:

@@ -18,6 +18,7 @@ from fencepost.base.host import fork_safe_environment, require_supported_platfor
 from fencepost.base.host.orphans import family_environment
 from fencepost.base.host.process_trees import signal_process_group
 from fencepost.base.notices import Notice, Topic
+from fencepost.base.text import one_line
 from fencepost.gate.report import messages
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
@@ -96,7 +97,8 @@ class Runner:
         except ConfigError as error:
             return Result.from_config_error(error)
         self._hint_at_sandbox(result.message)
-        return replace(result, unseen_drivers=self._inbox.texts(Topic.UNSEEN_DRIVER))
+        gaps = [one_line(text) for text in self._inbox.texts(Topic.GAP)]
+        return replace(result, gaps=gaps, unseen_drivers=self._inbox.texts(Topic.UNSEEN_DRIVER))
 
     def close(self) -> None:
         """Stop the process, along with any check that it is running, and wait for it to clean up."""

@@ -14,7 +14,7 @@ from fencepost.gate.inference.inferred import with_inferred_model
 from fencepost.gate.settings import database_from_environment
 from fencepost.gate.target.environment import Environment, prepared_environment
 from fencepost.gate.target.loader import import_check_file, load_target
-from fencepost.gate.target.options import WORKER_OPTIONS, warn_of_ignored_options
+from fencepost.gate.target.options import WORKER_OPTIONS, report_ignored_options
 from fencepost.gate.target.setup import declared_setup
 from fencepost.gate.target.source import CALL_NAMES, PLACEHOLDER, WORKER_NAMES, Source
 from fencepost.gate.target.target import Target
@@ -63,7 +63,7 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
         raise ConfigError(
             f"{setup.line}: @fencepost.setup cannot be used for a whole worker; create the tables in make() instead"
         )
-    warn_of_ignored_options(source, WORKER_OPTIONS)
+    report_ignored_options(source, WORKER_OPTIONS)
     return WorkerTarget(module, home, environment.storages, environment.resources)
 
 

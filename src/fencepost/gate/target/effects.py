@@ -58,6 +58,10 @@ class EffectStubs:
         remedy = f"to accept that, list it in EFFECTS as fencepost.unchecked({name})"
         post(Topic.GAP, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
 
+    def abandon_all(self, reason: str) -> None:
+        for name in self._positions:
+            self.abandon(name, reason)
+
     def _record(self, name: str, arguments: Arguments) -> None:
         effect = EffectCall(name, tuple(describe_arguments(arguments)), idempotency_key(arguments))
         announce_effect(f"before {name}()")

@@ -9,17 +9,19 @@ from fencepost.base.notices import Topic, post
 from fencepost.gate.target.arguments import is_hashable
 from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.environment import Environment
+from fencepost.gate.target.operations import report_functions_outside
 from fencepost.gate.target.options import (
     OPTIONS_WITH_A_MODEL,
     OPTIONS_WITHOUT_A_MODEL,
     OptionReader,
-    warn_of_ignored_options,
+    report_ignored_options,
 )
 from fencepost.gate.target.roles import terms_of
 from fencepost.gate.target.setup import declared_setup, validate_setup
 from fencepost.gate.target.source import Source, import_error, module_at
 from fencepost.gate.target.syntax import location_of, syntax_tree
 from fencepost.gate.target.target import Target
+from fencepost.gate.target.unawaited import refuse_unawaited_calls
 from fencepost.model.base import WAIT, Model
 from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
 from fencepost.model.queues.judge import QueueJudge
@@ -60,7 +62,7 @@ def load_target(source: Source, environment: Environment) -> Target:
         effects.install()
 
     is_inferred = "MODEL" not in source.names
-    warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
+    report_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
     model = Model() if is_inferred else getattr(module, "MODEL", None)
     if isinstance(model, QueueGuarantees):
         model = QueueJudge(terms_of(module, model))
@@ -79,8 +81,11 @@ def load_target(source: Source, environment: Environment) -> Target:
     if not is_inferred:
         _validate_model(model, location_of(module, "MODEL"))
     if isinstance(model, LeaseQueue):
-        _warn_of_unknown_choices(model, location_of(module, "MODEL"))
+        _report_unknown_choices(model, location_of(module, "MODEL"))
     _validate(target, source.path.name)
+    if not (is_inferred or isinstance(model, QueueJudge)):
+        report_functions_outside(module, {*model.operations, *(probe.function for probe in model.probes)})
+    refuse_unawaited_calls(module)
     imported = {name: each for name, each in list(sys.modules.items()) if name not in known_modules}
     target.module_state.save(imported | {module.__name__: module})
     return target
@@ -98,13 +103,13 @@ def _validate_model(model: Model, location: str) -> None:
             raise ConfigError(f"{location}: {name} has no calls to try; define the method actions(self, state)")
 
 
-def _warn_of_unknown_choices(model: LeaseQueue, location: str) -> None:
-    """A misspelled value selects another behavior, which can hide a bug. It is no error, since files may rely on it."""
+def _report_unknown_choices(model: LeaseQueue, location: str) -> None:
+    """A misspelled value selects another behavior, which can hide a bug."""
     for option in ("ticket_ends", "order", "back_to"):
         value = getattr(model, option)
         if value not in VARIANT_OPTIONS[option]:
             choices = ", ".join(map(repr, VARIANT_OPTIONS[option]))
-            post(Topic.ADVICE, f"{location}: LeaseQueue does not know {option}={value!r}; use one of {choices}")
+            post(Topic.GAP, f"{location}: LeaseQueue does not know {option}={value!r}; use one of {choices}")
 
 
 def _validate(target: Target, file_name: str) -> None:

@@ -1,8 +1,9 @@
-"""Decides which functions of a check file without a model are its operations."""
+"""Decides which functions of a check file are its operations, and reports those that are never called."""
 
 import ast
 import functools
 import inspect
+from collections.abc import Collection
 from pathlib import Path
 from types import ModuleType
 
@@ -40,8 +41,10 @@ def operations(module: ModuleType) -> list[CheckFunction]:
         elif function.parameters:
             found.append(function)
         else:
-            reason = "has no parameter for the handle that open() returns"
-            post(Topic.ADVICE, f"{function.line}: {function.name}() is not checked because it {reason}")
+            report_never_called(function, "it has no parameter for the handle that open() returns")
+    for function in _unused_imports(module):
+        if function.name in bindings(module) and _handle_name(function) in handle_names:  # not from ``import *``
+            report_never_called(function, "it is imported", remedy="call it in a function of this file, or remove it")
     if not found:
         file_name = Path(module.__file__ or "").name
         raise ConfigError(
@@ -51,11 +54,28 @@ def operations(module: ModuleType) -> list[CheckFunction]:
     return found
 
 
-def unused_functions(module: ModuleType) -> list[CheckFunction]:
-    """Return the public functions that a check file defines, and that neither it nor pytest calls."""
+def unused_functions(module: ModuleType, operations: Collection[str]) -> list[CheckFunction]:
+    """Return the public functions of a check file that neither it nor pytest calls, apart from these operations.
+
+    An imported one counts if its first parameter has the same name as that of an operation.
+    """
     used_names = names_read(syntax_tree(module))
-    functions = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
-    return [function for function in functions if function.name not in used_names and not _is_test(function)]
+    own = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
+    handle_names = _handle_names(module, operations)
+    imported = [function for function in _unused_imports(module) if _handle_name(function) in handle_names]
+    return [each for each in (*own, *imported) if not (each.name in {*used_names, *operations} or _is_test(each))]
+
+
+def report_functions_outside(module: ModuleType, operations: Collection[str]) -> None:
+    """Post a gap for each function that takes the handle, but that the model does not know."""
+    for function in unused_functions(module, operations):
+        if _handle_name(function) in _handle_names(module, operations):
+            report_never_called(function, "MODEL has no such operation")
+
+
+def report_never_called(function: CheckFunction, reason: str, *, remedy: str = "") -> None:
+    remedy = remedy or f"if that is intended, rename it to _{function.name}"
+    post(Topic.GAP, f"{function.line}: {function.name}() is never called, since {reason}; {remedy}")
 
 
 def operation_error(function: CheckFunction, reason: str, *, remedy: str = "") -> ConfigError:
@@ -69,9 +89,7 @@ def operation_error(function: CheckFunction, reason: str, *, remedy: str = "") -
 def _is_candidate(module: ModuleType, name: str) -> bool:
     """Return whether the file defines a public function of this name that is not reserved, an effect or a fixture."""
     value = getattr(module, name)
-    if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
-        return False
-    if is_setup(value) or any(value is effect_function(effect) for effect in getattr(module, "EFFECTS", ())):
+    if not _is_free(module, name):
         return False
     statement = bindings(module).get(name)
     if isinstance(statement, Definition):
@@ -81,6 +99,28 @@ def _is_candidate(module: ModuleType, name: str) -> bool:
     return inspect.isfunction(value) and value.__module__ == module.__name__
 
 
+def _unused_imports(module: ModuleType) -> list[CheckFunction]:
+    """Return the public functions of other modules that a check file has imported, and never uses."""
+    used_names = names_read(syntax_tree(module))
+    return [
+        function_of(module, name)
+        for name, value in list(vars(module).items())
+        if inspect.isfunction(value)
+        and name not in used_names
+        and _is_free(module, name)
+        and not _is_candidate(module, name)
+        and value.__module__ != module.__name__
+    ]
+
+
+def _is_free(module: ModuleType, name: str) -> bool:
+    """Return whether a name is that of a public callable with no other meaning."""
+    value = getattr(module, name)
+    if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
+        return False
+    return not (is_setup(value) or any(value is effect_function(effect) for effect in getattr(module, "EFFECTS", ())))
+
+
 def _is_own(module: ModuleType, function: CheckFunction) -> bool:
     """Return whether the function is defined in this file, and not wrapped by another module."""
     return inspect.isfunction(function.function) and function.function.__module__ == module.__name__
@@ -88,6 +128,11 @@ def _is_own(module: ModuleType, function: CheckFunction) -> bool:
 
 def _is_test(function: CheckFunction) -> bool:
     return function.name.startswith("test_")
+
+
+def _handle_names(module: ModuleType, operations: Collection[str]) -> set[str]:
+    functions = [function_of(module, name) for name in operations if callable(getattr(module, name, None))]
+    return set(filter(None, map(_handle_name, functions)))
 
 
 def _handle_name(function: CheckFunction) -> str | None:

@@ -21,7 +21,8 @@ from fencepost.program.effects import effect_function
 from fencepost.storage.registry import storages_named
 
 COMMON_OPTIONS = ("EFFECTS", "STORAGE")
-OPTIONS_WITH_A_MODEL = (*COMMON_OPTIONS, "ALONE", "FORKS", "MODEL", "POWER_CUT", "SHARED", "THREADS", "VERSIONS")
+PROMISES = ("FORKS", "POWER_CUT", "THREADS", "VERSIONS")
+OPTIONS_WITH_A_MODEL = (*COMMON_OPTIONS, *PROMISES, "ALONE", "MODEL", "SHARED", "UNCHECKED")
 OPTIONS_WITHOUT_A_MODEL = (*OPTIONS_WITH_A_MODEL, "WAIT")
 WORKER_OPTIONS = (*COMMON_OPTIONS, "LEASE_S", "PROMISE", "STOP", "WORKER")
 TYPO_SIMILARITY = 0.85  # "POWERCUT" is taken for a typo of an option, but "THREAD_COUNT" is not
@@ -57,6 +58,10 @@ class Options:
     """``VERSIONS``: directories with versions of the code under test. An empty name means the installed version."""
     wait_s: float | None = None
     """``WAIT``: for a file without a model, how much time may pass between two calls."""
+    unchecked: Sequence[str] = ()
+    """``UNCHECKED``: the gaps that the file declares, such as patterns for the tables that nothing needs to read."""
+    promises: frozenset[str] = frozenset()
+    """The options with which the file asks for the technique of the same name, such as ``THREADS``."""
 
 
 @dataclass(frozen=True)
@@ -75,6 +80,10 @@ class OptionReader:
             power_cut=self._power_cut(),
             versions=self._versions(),
             wait_s=self.seconds("WAIT") if is_inferred else None,
+            unchecked=self._unchecked(),
+            promises=frozenset(
+                name for name in PROMISES if (value := getattr(self.module, name, None)) and value != PowerCut.NOTHING
+            ),
         )
 
     def flag(self, name: str, *, default: bool = False) -> bool:
@@ -121,6 +130,12 @@ class OptionReader:
             self.reject("POWER_CUT", "'nothing', 'atomic' or 'durable'")
         return PowerCut(value)
 
+    def _unchecked(self) -> list[str]:
+        value = getattr(self.module, "UNCHECKED", ())
+        if not isinstance(value, list | tuple | set) or not all(isinstance(item, str) for item in value):
+            self.reject("UNCHECKED", "a list of the names of tables, keys or files")
+        return list(value)
+
     def _versions(self) -> list[str]:
         value = getattr(self.module, "VERSIONS", ())
         is_list = isinstance(value, list | tuple) and all(isinstance(item, str | os.PathLike) for item in value)
@@ -142,16 +157,16 @@ def _can_be_stubbed(effect: object) -> bool:
     return inspect.isfunction(function) and not is_generator
 
 
-def warn_of_ignored_options(source: Source, supported: Collection[str]) -> None:
-    """Warn about constants that look like options, but are read by neither the file nor Fencepost."""
+def report_ignored_options(source: Source, supported: Collection[str]) -> None:
+    """Post a gap for each constant that looks like an option, but is read by neither the file nor Fencepost."""
     for name, line in source.unread_constants.items():
         if name in supported:
             continue
         location = f"{source.path.name}:{line}"
         if name in OPTIONS_WITHOUT_A_MODEL or name in WORKER_OPTIONS:
-            post(Topic.ADVICE, f"{location}: {name} is ignored; it applies only to {_scope_of(name)}")
+            post(Topic.GAP, f"{location}: {name} is ignored, since it applies only to {_scope_of(name)}; remove it")
         elif similar := get_close_matches(name, supported, n=1, cutoff=TYPO_SIMILARITY):
-            post(Topic.ADVICE, f"{location}: unknown option {name} is ignored; did you mean {similar[0]}?")
+            post(Topic.GAP, f"{location}: unknown option {name} is ignored; did you mean {similar[0]}?")
 
 
 def _scope_of(option: str) -> str:

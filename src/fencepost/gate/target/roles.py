@@ -9,10 +9,9 @@ from pathlib import Path
 from types import ModuleType
 
 from fencepost.base.errors import ConfigError
-from fencepost.base.notices import Topic, post
 from fencepost.base.text import listed
 from fencepost.gate.target.functions import CheckFunction, function_of, offered_by
-from fencepost.gate.target.operations import operation_error, unused_functions
+from fencepost.gate.target.operations import operation_error, report_never_called, unused_functions
 from fencepost.gate.target.syntax import location_of
 from fencepost.model.queues.calls import DAY_S
 from fencepost.model.queues.habits import FurtherRole, Habits
@@ -48,7 +47,7 @@ def _roles_in(module: ModuleType) -> Habits:
 
     # A cancel may well take an id or a ticket, so only its parameter says that it is the role.
     further = []
-    for function in [function for function in unused_functions(module) if function.name not in roles]:
+    for function in unused_functions(module, roles):
         if function.name == CANCEL.name and _is_declared_with(function, CANCEL.takes):
             roles.append(CANCEL.name)
         elif _is_declared_with(function, Takes.TICKET):
@@ -56,7 +55,7 @@ def _roles_in(module: ModuleType) -> Habits:
         else:
             forms = listed([*(name for name in ROLES if name != CANCEL.name), "cancel(queue, job)"])
             reason = f"the roles are {forms}, and any further function takes (queue, ticket)"
-            post(Topic.GAP, f"{function.line}: {function.name}() is never called, since {reason}")
+            report_never_called(function, reason)
     return Habits(roles=tuple(roles), further_roles=tuple(further))
 
 

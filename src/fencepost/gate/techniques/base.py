@@ -86,7 +86,7 @@ class ScenarioTechnique(Technique, Protocol):
 
 
 class Untried(Technique):
-    """Stands in for a technique that cannot check a sort of target, so that the verdict names the gap."""
+    """Stands in for a technique that cannot check a sort of target, so that the verdict line names it."""
 
     profile = Profile(injects_faults=False, needs_exploration=False)
 

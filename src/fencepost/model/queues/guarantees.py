@@ -78,7 +78,6 @@ CRASH_USES_ATTEMPT = Guarantee(
     remedy="count the attempt in claim(), and apply the limit to an expired lease, too",
     untried=NOT_REACHED,
     waiver=_by_design("crash-uses-attempt"),
-    is_advice=True,
 )
 AS_STATED = Guarantee(
     name="as-stated",

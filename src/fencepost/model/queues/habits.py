@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 from enum import Enum
+from typing import NamedTuple
 
 from fencepost.model.base import RESTART, WAIT
 from fencepost.model.queues.calls import DAY_S, Calls
@@ -36,6 +37,14 @@ class FurtherRole:
     backoff_s: float = 0
 
 
+class IdleRole(NamedTuple):
+    """A role that does not work even in the state that is easiest for it."""
+
+    name: str
+    symptom: str
+    """Such as "changes nothing"."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Habits:
     """What ``fencepost.gate.queues.measurement`` has found out about a queue. The defaults stand in until then."""
@@ -43,12 +52,11 @@ class Habits:
     roles: tuple[str, ...]
     """The declared roles that the check file defines."""
     further_roles: tuple[FurtherRole, ...] = ()
+    idle_roles: tuple[IdleRole, ...] = ()
     drops_equal_jobs: bool = False
     """Whether a second put of a waiting job adds no job."""
     drops_equal_held_jobs: bool = False
     """The same if the first job has a holder."""
-    merges_equal_jobs: bool = False
-    """Whether equal jobs are handed out twice, but have the same ticket and end together: the name is the id."""
     refuses_unknown_jobs: bool = False
     """Whether a cancel says no to a job that has not been put."""
     cancels_held_jobs: bool = True
@@ -121,6 +129,10 @@ class Habits:
         last_s = DAY_S if self.life_s is None else min(DAY_S, round(self.life_s / 4))
         return [*[self.long_s] * rounds, max(last_s, self.long_s)]
 
+    @property
+    def idle_names(self) -> set[str]:
+        return {role.name for role in self.idle_roles}
+
     def further_role(self, name: str) -> FurtherRole | None:
         return next((role for role in self.further_roles if role.name == name), None)
 
@@ -135,5 +147,6 @@ class Habits:
         return tuple(call for call in self.chores if call != RESTART)
 
     @property
-    def sweeps_in_open(self) -> bool:
+    def needs_restart(self) -> bool:
+        """Whether the job of a dead worker comes back only after a restart."""
         return RESTART in self.chores

@@ -25,7 +25,7 @@ class QueueGuarantees:
     attempts: int | None = None
     """How often a job is handed out at most. By default, it is measured; if it is stated, it is checked."""
     expires_s: float | None = None
-    """How many seconds after its put a job may vanish. Unless this is stated, a job that does is a warning."""
+    """How many seconds after its put a job may vanish. Unless this is stated, a job that does is lost."""
     waive: str | Collection[str] = ()
     """The guarantees that the queue does not make. ``"fence"`` stands for those against a stale ticket."""
     require: str | Collection[str] = ()

@@ -168,7 +168,7 @@ def _announce(server: WatchedServer, commands: list[RedisCommand]) -> None:
     for command in commands:
         record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="backslashreplace") for word in command)))
         if limit := LIMITS.get(command[0].upper()):
-            post(Topic.GAP, limit)
+            post(Topic.ADVICE, limit)
     server.prepare_clock(commands)
 
 

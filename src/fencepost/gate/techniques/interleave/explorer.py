@@ -7,10 +7,14 @@ from functools import partial
 from itertools import islice, product
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
+from fencepost.base.text import shorten
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.trial import failpoints_of
 from fencepost.gate.explored import ExploredRace, Workload
+from fencepost.gate.target.syntax import location_of
+from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.interleave.findings import confirm_and_shrink, is_beyond_the_model, new_independence
 from fencepost.gate.techniques.interleave.races import Race, digest
 from fencepost.gate.techniques.interleave.removed_locks import steps_before_removal
@@ -23,7 +27,7 @@ from fencepost.gate.techniques.interleave.trials import (
     count_schedule,
     was_call_intercepted,
 )
-from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Step
+from fencepost.schedules.executions import Action, Diverged, Execution, Gap, Inconclusive, Step
 from fencepost.schedules.footprints import Footprint, Space, conflict
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
@@ -32,6 +36,8 @@ from fencepost.schedules.strategies import Chooser, Run, sampled
 
 STEPS_PER_SCHEDULE = 25  # typical for two transactions
 MAX_SAMPLED_SCHEDULES = 24
+HIDDEN_COMMIT = "hidden-commit"  # in UNCHECKED
+STATEMENT_WIDTH = 80
 SWITCHES_PER_SAMPLE = 3  # on average
 
 
@@ -160,6 +166,8 @@ class Explorer:
         if progress.independence.revision != revision:  # the earlier search may have skipped too much
             explored.preemption_bound = None
         explored.claim(search.coverage)
+        if action := search.coverage.gaps.get(Gap.HIDDEN_COMMIT):
+            _report_hidden_commit(self._context.target, action)
         if not search.coverage.is_exhausted:
             self._unfinished.append(progress)
 
@@ -242,3 +250,14 @@ def _is_divisible(execution: Execution) -> bool:
 def _use_other_data(one: Footprint, other: Footprint) -> bool:
     regions = ([access.region for access in footprint if access.space is Space.DATA] for footprint in (one, other))
     return any(not first.overlaps(second) for first, second in product(*regions))
+
+
+def _report_hidden_commit(target: Target, action: Action) -> None:
+    if HIDDEN_COMMIT not in target.options.unchecked:
+        statement = shorten(action.request.text, STATEMENT_WIDTH) if action.request else ""
+        post(
+            Topic.GAP,
+            f"{location_of(target.module, 'open')}: `{statement}` possibly commits by itself, so no other call could"
+            " run between its writes and their commit; send the COMMIT separately, or write"
+            f" UNCHECKED = {[*target.options.unchecked, HIDDEN_COMMIT]}",
+        )
