@@ -17,11 +17,13 @@ from fencepost.gate.queues.stages import (
     is_fresh,
     is_limit,
     is_sketched,
+    is_staggered,
     jobs_in,
     length_of_lease,
+    outline_of,
     phase_of,
 )
-from fencepost.model.base import WAIT, Call
+from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.queues.calls import (
     JOB_NAMES,
     PLAIN_JOB,
@@ -39,7 +41,7 @@ from fencepost.model.queues.guarantees import EQUAL_JOBS, STALE_REJECT
 from fencepost.model.queues.habits import UNLIMITED, Effect
 from fencepost.model.queues.jobs import Job, Jobs, is_timely, job_of
 from fencepost.model.queues.judge import State, free_workers
-from fencepost.model.queues.roles import CANCEL, NACK, ROLES, Role, Takes, roles_of
+from fencepost.model.queues.roles import ACK, CANCEL, NACK, ROLES, Role, Takes, roles_of
 from fencepost.model.queues.terms import TIMED_CLAIMS, Terms
 
 NEARLY_SHARE = 0.9  # of a stated lease, or of a delay
@@ -103,9 +105,13 @@ def ending(terms: Terms, states: Collection[State]) -> Calls:
     held = [job for job in jobs if job.is_held]
     if not held:
         return tuple(calls)
-    if all(is_fresh(terms, job) for job in held):
+    if is_staggered(terms, jobs):  # look while both leases last, and then let the older one end
+        calls += [*terms.habits.sweeps, claim(next(workers))]
+    claims = len(held) if is_staggered(terms, jobs) else 1
+    if fresh := [job for job in held if is_fresh(terms, job)]:
+        held = fresh
         calls.append(terms.short_wait(min(length_of_lease(terms, job) for job in held)))
-    calls += [*terms.habits.sweeps, claim(next(workers))]
+    calls += [*terms.habits.sweeps, *map(claim, islice(workers, claims))]
     refusing = [ROLES[name] for name in terms.habits.roles if name in terms.habits.refusing]
     if refusing:
         gentlest = min(refusing, key=lambda role: (role.effect is Effect.FINISHES, role.effect is Effect.RELEASES))
@@ -140,7 +146,61 @@ class _Mover:
                 yield from self._heartbeats(job)
                 if len(self._jobs) == 1:
                     yield from self._during_one_lease(job)
+        if not is_after_late_ticket:
+            yield from self._late_claims()
+            yield from self._calls_in_vain()
         yield from self._unusual_puts()
+
+    def _late_claims(self) -> Iterator[Move]:
+        """Claim a job that has waited for a part of a lease. Its own lease must be whole, whatever the other one is."""
+        phases = outline_of(self._terms, self._jobs)
+        calls = (self._terms.short_wait(self._terms.lease_s), claim(self._free))
+        if phases == (Phase.READY,):
+            yield Move("late claim", calls, leads_on=False)
+        elif Phase.READY in phases and any(is_fresh(self._terms, job) for job in self._jobs):
+            yield Move("late claim beside a lease", calls)
+
+    def _calls_in_vain(self) -> Iterator[Move]:
+        """Go on with a handle whose last call had nothing to do.
+
+        Such a call often returns early, without a commit. The next one then has an old snapshot, or an old ``now()``.
+        """
+        habits = self._habits
+        if not self._jobs:
+            cancels = [CANCEL(JOB_NAMES[1])] if CANCEL.name in habits.roles else []
+            for call in (claim(self._free), *habits.sweeps, *cancels):
+                yield from self._after_a_pause(call.function, (call,), self._free, JOB_NAMES[0])
+            return
+        job, *others = self._jobs
+        if others:
+            yield from self._claims_after_a_refusal()
+        elif job.holder and job.claims == 1 and is_fresh(self._terms, job) and not job.extension_s:
+            yield from self._in_vain_during_a_lease(job.holder)
+
+    def _claims_after_a_refusal(self) -> Iterator[Move]:
+        """A stale worker is refused, its successor writes, and it goes on to a job that was there all the time."""
+        if Phase.READY not in outline_of(self._terms, self._jobs):
+            return
+        for job in self._jobs:
+            for ticket in job.stale_tickets[:1] if job.is_held else ():
+                for role in self._roles_that(Effect.FINISHES, Effect.RELEASES):
+                    calls = (role(ticket), ACK(job.holder), claim(ticket))
+                    yield Move(("refused", role.name), calls, leads_on=False)
+
+    def _in_vain_during_a_lease(self, holder: Ticket) -> Iterator[Move]:
+        habits = self._habits
+        if habits.has_takeovers:
+            polls = claimed_by(self._free, (*habits.sweeps, POLL, *self._terms.patience))
+            yield Move("poll until the lease has ended", polls, leads_on=False)
+        for role in self._roles_that(*Effect):
+            yield from self._after_a_pause(role.name, (ACK(holder), role(holder)), holder, JOB_NAMES[1])
+
+    def _after_a_pause(self, name: str, in_vain: Calls, worker: Ticket, job: str) -> Iterator[Move]:
+        """The worker must get a new job, with a whole lease. It makes no more claims once it has one."""
+        start = (*in_vain, wait(self._habits.long_s), put(job))
+        once = claimed_by(worker, (POLL, *self._habits.after_put, POLL) if self._habits.after_put else (POLL,))
+        yield Move(("in vain", name), (*start, *once), leads_on=False)
+        yield Move(("in vain, and poll", name), (*start, *claimed_by(worker, self._terms.patience)), leads_on=False)
 
     def _unusual_puts(self) -> Iterator[Move]:
         if not self._jobs and self._habits.refuses_unknown_jobs:

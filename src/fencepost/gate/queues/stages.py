@@ -66,6 +66,13 @@ class Detail(NamedTuple):
     has_met_late_ticket: bool
 
 
+class Pair(NamedTuple):
+    """What else matters about two jobs."""
+
+    may_mix_up_ids: bool
+    is_staggered: bool
+
+
 def jobs_in(states: Collection[State]) -> Jobs:
     """Of the states that the results leave open, choose the one in which the most is left to do."""
     return min((state.jobs for state in states), key=lambda jobs: (-sum(not job.is_done for job in jobs), repr(jobs)))
@@ -92,13 +99,14 @@ def key_of(terms: Terms, jobs: Jobs) -> tuple[Hashable, ...]:
     # on its second attempt, but not one that was finished on its last, so neither state can stand for the other.
     if len(jobs) == 1 and stages[0].phase is not Phase.DEAD:
         return (*stages, detail_of(terms, jobs[0]))
-    return (*stages, any(stage.has_stale_ticket for stage in stages) and any(job.may_have_old_id for job in jobs))
+    may_mix_up_ids = any(stage.has_stale_ticket for stage in stages) and any(job.may_have_old_id for job in jobs)
+    return (*stages, Pair(may_mix_up_ids, is_staggered(terms, jobs)))
 
 
 def features_of(terms: Terms, jobs: Jobs) -> set[Hashable]:
     """Return the parts of a key, each by itself."""
     *stages, last = key_of(terms, jobs)
-    details = zip(Detail._fields, last, strict=True) if isinstance(last, Detail) else [("old id", last)]
+    details = zip(last._fields, last, strict=True) if isinstance(last, Detail | Pair) else ()
     return {(len(jobs), *feature) for feature in (*enumerate(stages), *details)}
 
 
@@ -153,6 +161,11 @@ def is_limit(terms: Terms, attempts: float) -> bool:
 
 def length_of_lease(terms: Terms, job: Job) -> float:
     return terms.extension_s if job.extension_s else terms.lease_s
+
+
+def is_staggered(terms: Terms, jobs: Jobs) -> bool:
+    """Return whether two leases last, of which a short wait ends only one."""
+    return len({is_fresh(terms, job) for job in jobs if job.is_held}) > 1
 
 
 def is_fresh(terms: Terms, job: Job) -> bool:
