@@ -28,6 +28,7 @@ _AUXILIARY_NAME = re.compile(
 )
 """Data with such a name only serves the other data, so nobody expects an operation to return it."""
 _GENERATED = re.compile(r"\b(?=[a-f-]*\d)[\da-f-]+\b")
+"""A number, a hash or a UUID within a name. It only shapes the pattern that a message suggests."""
 
 
 def unobserved_data_gaps(target: Target, model: InferredModel) -> Iterator[str]:

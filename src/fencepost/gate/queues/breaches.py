@@ -17,6 +17,7 @@ class Breaches:
     def __init__(self, context: CheckContext) -> None:
         self.found: list[Violation] = []
         self.unrepeated: list[Violation] = []
+        """The breaches that have not happened again, with or without a snapshot."""
         self.trusts_snapshots = True
         """False once a breach has repeated with a snapshot, but not without one. Trials must then do without."""
         self._target = context.target
@@ -42,7 +43,8 @@ class Breaches:
                 else:
                     suspicion = violation
             else:
-                self.unrepeated += filter(None, [suspicion])
+                if suspicion:
+                    self.unrepeated.append(suspicion)
                 return
 
 

@@ -29,7 +29,7 @@ LONGEST_S = 30 * DAY_S
 COVERED_BACKOFFS = 6  # later ones can take days
 WAITS_PER_LIFE = 8  # a sequence and its drain must end before the job expires
 PRECISION = 1.03
-MIN_FREE_BYTES = 2**20
+MIN_FREE_BYTES = 2**20  # with less, even the first put of a job may fail for lack of space
 ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
 
 

@@ -26,6 +26,7 @@ class QueuePowerLoss(PowerLoss):
         # Demand that every call survives, but let the judge object only to a lost job.
         judge = judge_of(target).waiving(each for each in GUARANTEES if each != NO_JOB_LOST)
         durable = replace(target.options, power_cut=PowerCut.DURABLE)
+        # The first pass has already counted the crash states, so this one must not add to the report.
         uncounted = patched(context, "coverage", CheckCoverage())
         try:
             with judged_by(target, judge), patched(target, "options", durable), uncounted:

@@ -29,7 +29,8 @@ def _on_roles(survey: Survey) -> Iterator[Remark]:
 
 def _on_measurements(survey: Survey) -> Iterator[Remark]:
     for discrepancy in discrepancies_in(survey):
-        if not (discrepancy.demonstration or discrepancy.guarantee.name in broken_in(survey)):  # those are findings
+        is_reported_as_finding = discrepancy.demonstration or discrepancy.guarantee.name in broken_in(survey)
+        if not is_reported_as_finding:
             remedy = f'correct the queue or the check file, or write waive="{discrepancy.guarantee.name}"'
             yield Remark(Topic.GAP, "MODEL", f"{discrepancy.text}; {remedy}")
 

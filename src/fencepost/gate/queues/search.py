@@ -204,9 +204,11 @@ class _Search:
             self._on_open_handles.clear()
 
     def _fails_on_reused_handles(self) -> bool:
-        """Repeat all that the handles of the last breach had been through, and return whether that fails again."""
+        """Repeat every sequence since the handles were opened, on one set of handles. Return whether any fails."""
         session = self._session
-        counts = (self._work, session.trials, session.tested.copy())
+        work = self._work
+        trials = session.trials
+        tested = session.tested.copy()
         try:
             with session.reuse.on_new_handles(), session.reuse.on_reused_handles():
                 for calls in self._on_open_handles:
@@ -214,7 +216,9 @@ class _Search:
         except Exception:  # noqa: BLE001 - a breach, or a storage that cannot be restored under the handles
             return True
         finally:  # repetitions are no new evidence, and must not use up the budget
-            self._work, session.trials, session.tested = counts
+            self._work = work
+            session.trials = trials
+            session.tested = tested
         return False
 
     def _make(self, calls: Calls) -> Reached:

@@ -218,7 +218,7 @@ class CheckJob(ChildJob[CheckReport]):
 
 def _post_gap_if_asked_for(target: Target, technique: str, reason: Unsupported) -> None:
     """A technique that cannot run is a limit of the method, unless the check file makes a promise that needs it."""
-    option = technique.upper()
+    option = technique.upper()  # each such option is named after its technique, as THREADS is after `threads`
     if option in target.options.promises:
         post(Topic.GAP, messages.unchecked_option(location_of(target.module, option), option, technique, str(reason)))
 

@@ -34,5 +34,6 @@ def refuse_unawaited_calls(module: ModuleType) -> None:
         else:
             show(message, category, file, line, *rest)
 
+    # Python reports a dropped coroutine only through this warning, so the user's filters must not hide it.
     warnings.filterwarnings("default", _NEVER_AWAITED.pattern, RuntimeWarning, re.escape(module.__name__))
     patch_permanently(warnings, "showwarning", refuse_or_show)
