@@ -8,14 +8,16 @@ import pytest
 
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import Client, Worker
-from stateful_tests.call_log import CALL_LOG, describe, shown
-from stateful_tests.database import Program
-from stateful_tests.omissions import Undeclared
+from stateful_tests import regressions  # noqa: F401 - for the imports of old kept tests, wherever those are
+from stateful_tests.cases.effort import EFFORT
+from stateful_tests.execution.call_log import CALL_LOG, describe, shown
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.files import temporary_directory
+from stateful_tests.execution.sequences import Violation
+from stateful_tests.execution.watchdog import WATCHDOG
 from stateful_tests.parts import EFFORT_OPTION, HANGS, WIDEN_OPTION, WRONG_MODEL
-from stateful_tests.reports import report_on
-from stateful_tests.support import EFFORT, temporary_directory
-from stateful_tests.violations import Violation
-from stateful_tests.watchdog import WATCHDOG
+from stateful_tests.reports.failures import report_on
+from stateful_tests.reports.omissions import Undeclared
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -9,13 +9,13 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from chaos.targets import Target
 from model.comparison import Model
-from stateful_tests.database import Program
-from stateful_tests.omissions import check_functions, check_rules, check_situations
-from stateful_tests.prefixes import prefixes
-from stateful_tests.situations import situations_of
-from stateful_tests.support import examples
-from stateful_tests.violations import Counterexample, check_calls, shortest_failure
-from stateful_tests.watchdog import Hang
+from stateful_tests.cases.effort import examples
+from stateful_tests.cases.prefixes import prefixes
+from stateful_tests.cases.situations import situations_of
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.sequences import Counterexample, check_calls, shortest_failure
+from stateful_tests.execution.watchdog import Hang
+from stateful_tests.reports.omissions import check_functions, check_rules, check_situations
 
 
 @dataclass

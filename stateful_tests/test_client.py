@@ -9,9 +9,9 @@ from model.arguments import HUGE_SEQ, MALFORMED_LINES
 from model.calls import REOPEN, Call
 from model.comparison import Model, assert_same
 from model.guarantees import find_breach
-from stateful_tests.database import Database
+from stateful_tests.cases.strategies import any_prefix, can_be_killed, killed_calls, repetitions
+from stateful_tests.execution.database import Database
 from stateful_tests.machine import MachineTest
-from stateful_tests.strategies import any_prefix, can_be_killed, killed_calls, repetitions
 
 AHEAD = st.sampled_from([0, 0, 0, -1, -2, -3, 1, HUGE_SEQ])  # of the next event: -1 is a duplicate, and 1 a gap
 DELTAS = st.sampled_from([0, 7, -7, client.MAX_DELTA, -client.MAX_DELTA])

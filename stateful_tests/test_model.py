@@ -6,8 +6,8 @@ import pytest
 
 from chaos.targets import Client, Worker
 from model import checker
-from stateful_tests.omissions import Unchecked, check_arguments_matter, check_declarations
-from stateful_tests.violations import check_calls
+from stateful_tests.execution.sequences import check_calls
+from stateful_tests.reports.omissions import Unchecked, check_arguments_matter, check_declarations
 
 SCOPES = {
     "worker-one-job": (Worker, checker.one_job),

@@ -9,9 +9,9 @@ from model.arguments import DURATIONS, TTLS
 from model.calls import REOPEN, Call
 from model.comparison import Model, assert_same
 from model.guarantees import find_breach
-from stateful_tests.database import Database
+from stateful_tests.cases.strategies import any_prefix, can_be_killed, killed_calls, repetitions, some_job_is
+from stateful_tests.execution.database import Database
 from stateful_tests.machine import MachineTest
-from stateful_tests.strategies import any_prefix, can_be_killed, killed_calls, repetitions, some_job_is
 
 # Few values, so that ids and times collide. Hypothesis shrinks toward the first, and draws a repeated one more often.
 IDS = st.sampled_from(["a", "A", "7", "qty"])  # as SQL, the last two would be a number and a column

@@ -12,7 +12,7 @@ import fencepost
 from fencepost.base.signatures import signature_of
 from fencepost.gate.runner import Runner
 from fencepost.races.callbacks import takes_arguments
-from stateful_tests import omissions
+from stateful_tests.reports import omissions
 from tests.check_files import COUNTERS, write_check_file
 
 

@@ -106,7 +106,7 @@ def test_a_purge_must_remember_the_tokens():
 
 def test_a_new_column_must_be_added_to_existing_files_and_is_then_checked():
     changes.add_priority()
-    red = some_tests("stateful_tests/test_worker_files.py")
+    red = some_tests("stateful_tests/properties/test_worker_files.py")
     assert "jobs has 12 columns, but the model has 13" in red.stdout
     assert "open_queue must add anything else that it needs" in red.stdout
     changes.migrate_to_priority()
@@ -141,7 +141,7 @@ def test_a_payload_with_quotes_is_reported_and_kept_as_a_test():
     changes.follow("A payload")
     edit("model/arguments.py", '{"to": "x"}', r"""{"to": "it's \"x\""}""")
     edit("worker.py", "allow_nan=False)", """allow_nan=False).replace("'", "")""")
-    red = some_tests("stateful_tests/test_transactions.py", "-k", "matches_the_model and enqueue")
+    red = some_tests("stateful_tests/properties/test_transactions.py", "-k", "matches_the_model and enqueue")
     assert r"""payload={"to": 'it\'s "x"'})""" in red.stdout
     paste(red.stdout, "keep as a regression test")
     assert some_tests("stateful_tests/regressions").returncode == 1

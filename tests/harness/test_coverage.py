@@ -7,7 +7,7 @@ import pytest
 
 from chaos.targets import Worker
 from model import checker
-from stateful_tests.coverage import each_change, each_pair, each_transition
+from stateful_tests.cases.coverage import each_change, each_pair, each_transition
 from tests.harness.project import edit, run, work_in_a_copy
 
 IDLE_POLL = (

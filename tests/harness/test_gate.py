@@ -186,7 +186,10 @@ def test_a_design_bug_is_reported_as_the_manual_shows():
 @pytest.mark.slow
 def test_an_operation_that_can_never_succeed_fails_with_a_message():
     add_heartbeat()
-    append("stateful_tests/situations.py", f'SITUATIONS["heartbeat"] = {{"up to the deadline": {UP_TO_THE_DEADLINE}}}')
+    append(
+        "stateful_tests/cases/situations.py",
+        f'SITUATIONS["heartbeat"] = {{"up to the deadline": {UP_TO_THE_DEADLINE}}}',
+    )
     edit("model/worker.py", "now_ms < ticket.lease_until < job.deadline", "False")
     edit("worker.py", 'if row is None or ticket["lease_until"] >= row[1]:', "if True:")
     assert "no call of heartbeat has changed the state" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
@@ -198,7 +201,7 @@ def test_an_operation_that_can_never_succeed_fails_with_a_message():
 
 
 def test_a_situation_of_an_unknown_operation_is_an_error():
-    append("stateful_tests/situations.py", 'SITUATIONS["clam"] = {}')
+    append("stateful_tests/cases/situations.py", 'SITUATIONS["clam"] = {}')
     process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py")
     assert process.returncode != 0
     assert "SITUATIONS has clam, but" in process.stdout
@@ -346,7 +349,7 @@ def test_the_effort_scales_both_the_harness_and_the_engine(arguments, for_the_en
     replace_engine()
     shutil.copy("client.py", "mine.py")
     replace_stateful_tests(
-        f"from stateful_tests.support import examples\ndef test_it(): assert examples(30).max_examples == {sequences}"
+        f"from stateful_tests.cases.effort import examples\ndef test_it(): assert examples(30).max_examples == {sequences}"
     )
     process = gate("--seed", "1", *arguments.split())
     assert process.returncode == 0

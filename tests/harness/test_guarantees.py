@@ -18,9 +18,9 @@ from model.guarantees import QUEUE_GUARANTEES, RECEIVER_GUARANTEES, find_breach
 from model.operations import OPERATIONS, QUEUE, Caller, Operation
 from model.transitions import Transition
 from stateful_tests import test_worker
-from stateful_tests.database import Program
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.sequences import Violation, check_calls
 from stateful_tests.machine import Tally
-from stateful_tests.violations import Violation, check_calls
 
 FREE = {"owner": None, "lease_until": None}
 HOOKS = {"after-commit": True}

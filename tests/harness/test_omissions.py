@@ -8,7 +8,7 @@ from model import arguments as arg
 from model import worker
 from model.columns import stored_in
 from model.operations import OPERATIONS, Caller, Operation
-from stateful_tests import omissions
+from stateful_tests.reports import omissions
 
 ENQUEUE = OPERATIONS["enqueue"]
 REDRIVE = OPERATIONS["redrive"]

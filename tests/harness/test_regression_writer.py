@@ -1,6 +1,7 @@
 """A mismatch has few calls, and is written as a test that fails on the bug, passes after the fix, and passes ruff."""
 
 import ast
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,9 +17,10 @@ from model import worker as model
 from model.calls import REOPEN, Call, literal
 from model.comparison import Model
 from stateful_tests import test_worker
-from stateful_tests.database import Program
-from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.violations import Counterexample, check_calls
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.sequences import Counterexample, check_calls
+from stateful_tests.reports.regression_writer import write_regression_test
+from tests.harness.project import run, work_in_a_copy
 from tests.mutation.corpus import find_implementation
 
 ENQUEUE = Call("enqueue", "a", 5, 0, 9, 2)
@@ -126,10 +128,14 @@ def test_the_test_for_any_calls_passes_with_a_correct_program(tmp_path, target):
 
 @pytest.mark.essential
 @pytest.mark.integration
-@pytest.mark.parametrize("file", sorted(Path(__file__).with_name("kept").glob("*.py")), ids=lambda file: file.stem)
-def test_a_test_that_an_earlier_release_has_written_still_passes(tmp_path, file):
-    module = (Worker if "worker" in file.name else Client).shipped().load()
-    run_test_in(file, module, *([] if "guarantee" in file.name else [tmp_path / "data.db"]))
+def test_the_tests_that_earlier_releases_have_written_still_pass(tmp_path, monkeypatch):
+    work_in_a_copy(tmp_path, monkeypatch)
+    files = list(Path(__file__).with_name("kept").glob("*.py"))
+    for file in files:
+        shutil.copy(file, f"stateful_tests/regressions/test_{file.name}")
+    process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions")
+    assert process.returncode == 0
+    assert f" {len(files)} passed in " in process.stdout
 
 
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False)

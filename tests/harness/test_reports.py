@@ -108,8 +108,12 @@ def test_a_hang_stops_the_harness_and_can_be_kept_as_a_test():
 @pytest.mark.parametrize(
     ("file", "old", "note"),
     [
-        ("stateful_tests/regression_writer.py", "    target = failure.target\n", "cannot write a regression test: "),
-        ("stateful_tests/reports.py", "    error = raised.value\n", "cannot write a shorter report"),
+        (
+            "stateful_tests/reports/regression_writer.py",
+            "    target = failure.target\n",
+            "cannot write a regression test: ",
+        ),
+        ("stateful_tests/reports/failures.py", "    error = raised.value\n", "cannot write a shorter report"),
     ],
 )
 def test_an_error_of_a_writer_does_not_hide_the_failure(file, old, note):

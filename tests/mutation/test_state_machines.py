@@ -10,11 +10,11 @@ from hypothesis import seed
 from model.arguments import History
 from model.transitions import Transition
 from stateful_tests import test_client, test_worker
-from stateful_tests.database import Program
+from stateful_tests.cases.prefixes import prefixes
+from stateful_tests.cases.situations import all_situations, situations_of
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.sequences import Counterexample
 from stateful_tests.machine import Tally
-from stateful_tests.prefixes import prefixes
-from stateful_tests.situations import all_situations, situations_of
-from stateful_tests.violations import Counterexample
 from tests.mutation.corpus import find_implementation, shipped_file
 
 TESTS = {"worker": test_worker.TestLeaseQueue, "client": test_client.TestReceiver}

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from chaos.runner import report, short_path
-from stateful_tests.call_log import CALL_LOG, describe
-from stateful_tests.omissions import Unchecked
-from stateful_tests.regression_writer import write_regression_test
-from stateful_tests.violations import Counterexample
-from stateful_tests.watchdog import WATCHDOG, Hang
+from stateful_tests.execution.call_log import CALL_LOG, describe
+from stateful_tests.execution.sequences import Counterexample
+from stateful_tests.execution.watchdog import WATCHDOG, Hang
+from stateful_tests.reports.omissions import Unchecked
+from stateful_tests.reports.regression_writer import write_regression_test
 
 MAX_CALLS = 10  # of a property, which may have made hundreds
-REGRESSIONS = Path(__file__).with_name("regressions")
+REGRESSIONS = Path(__file__).parents[1] / "regressions"
 
 
 def report_on(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException], results: Path) -> str | None:

@@ -18,9 +18,9 @@ from model.arguments import ATTEMPTS, DURATIONS, History, Kind
 from model.calls import Call, predict
 from model.comparison import assert_same
 from model.operations import OPERATIONS, QUEUE
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.scenarios import typical_call
-from stateful_tests.support import examples
+from stateful_tests.cases.effort import examples
+from stateful_tests.cases.scenarios import typical_call
+from stateful_tests.execution.call_log import CALL_LOG
 
 
 class Int(int):

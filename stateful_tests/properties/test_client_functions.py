@@ -11,8 +11,9 @@ from chaos.targets import Client
 from model import client as model
 from model.calls import Call
 from model.comparison import assert_same
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.support import examples, result_of
+from stateful_tests.cases.effort import examples
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.database import result_of
 
 # parse_line
 

@@ -9,7 +9,7 @@ from typing import Any
 from unittest import mock
 
 from chaos.targets import Target
-from stateful_tests.call_log import CALL_LOG, shown
+from stateful_tests.execution.call_log import CALL_LOG, shown
 
 
 @dataclass

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from model.calls import Call, literal, predict
 from model.comparison import different_rows
 from model.tables import State
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.database import Program, write_rows
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.database import Program, write_rows
 
 
 class Outcome(NamedTuple):

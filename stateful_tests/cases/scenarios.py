@@ -18,7 +18,6 @@ from model.operations import QUEUE, Choose, Operation
 from model.tables import State
 from model.transitions import Transition
 from model.worker import STATUSES
-from stateful_tests.database import run_sql, write_rows  # noqa: F401 - kept regression tests import them from here
 
 _DUE = worker_model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
 BUSY_QUEUE = worker_model.State(

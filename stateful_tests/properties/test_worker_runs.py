@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 from model import worker as model
 from model.arguments import TIMES
 from model.comparison import assert_same
-from stateful_tests.support import Bare, Returning, examples
+from stateful_tests.cases.effort import examples
+from stateful_tests.execution.callbacks import Bare, Returning
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
 TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))

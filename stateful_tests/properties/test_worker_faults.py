@@ -10,11 +10,11 @@ from chaos.targets import Worker
 from model.calls import Call, predict
 from model.comparison import assert_same
 from model.operations import OPERATIONS, QUEUE
-from stateful_tests.coverage import each_change
-from stateful_tests.database import Program, write_rows
-from stateful_tests.failing_statements import failing_statement
-from stateful_tests.scenarios import BUSY_HISTORY, BUSY_QUEUE, typical_call
-from stateful_tests.support import Bare, Cancelled
+from stateful_tests.cases.coverage import each_change
+from stateful_tests.cases.scenarios import BUSY_HISTORY, BUSY_QUEUE, typical_call
+from stateful_tests.execution.callbacks import Bare, Cancelled
+from stateful_tests.execution.database import Program, write_rows
+from stateful_tests.execution.failing_statements import failing_statement
 
 CALLS = {operation.name: typical_call(operation, BUSY_HISTORY) for operation in QUEUE if operation.is_transaction}
 MAX_STATEMENTS = 100

@@ -13,8 +13,8 @@ from model.calls import Call
 from model.comparison import Model
 from model.operations import Operation
 from model.transitions import Transition
-from stateful_tests.prefixes import Prefix, prefixes
-from stateful_tests.scenarios import chooser
+from stateful_tests.cases.prefixes import Prefix, prefixes
+from stateful_tests.cases.scenarios import chooser
 
 
 def some_job_is(*statuses: str) -> Callable[[Any], Any]:

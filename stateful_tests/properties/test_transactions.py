@@ -12,14 +12,15 @@ from hypothesis import strategies as st
 from chaos.targets import Client, Worker
 from model.comparison import assert_same
 from model.operations import OPERATIONS
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.coverage import COPIES, each_change, each_pair, each_transition
-from stateful_tests.database import Program
-from stateful_tests.prefixes import prefixes
-from stateful_tests.rivals import Race
-from stateful_tests.scenarios import scenarios, scenarios_with_a_rival
-from stateful_tests.support import Cancelled, examples
-from stateful_tests.violations import check_calls
+from stateful_tests.cases.coverage import COPIES, each_change, each_pair, each_transition
+from stateful_tests.cases.effort import examples
+from stateful_tests.cases.prefixes import prefixes
+from stateful_tests.cases.scenarios import scenarios, scenarios_with_a_rival
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.callbacks import Cancelled
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.rivals import Race
+from stateful_tests.execution.sequences import check_calls
 
 pytestmark = pytest.mark.slow  # `tox run -e gate` runs these for every commit, so `tox run` need not
 

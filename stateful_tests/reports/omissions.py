@@ -13,11 +13,11 @@ from model import worker
 from model.arguments import Argument, History, Meaning
 from model.calls import literal
 from model.operations import QUEUE, Caller, Operation
-from stateful_tests.coverage import candidates
-from stateful_tests.database import Program
-from stateful_tests.prefixes import prefixes
-from stateful_tests.scenarios import BUSY_HISTORY, plain_calls
-from stateful_tests.situations import all_situations
+from stateful_tests.cases.coverage import candidates
+from stateful_tests.cases.prefixes import prefixes
+from stateful_tests.cases.scenarios import BUSY_HISTORY, plain_calls
+from stateful_tests.cases.situations import all_situations
+from stateful_tests.execution.database import Program
 
 
 class Unchecked(AssertionError):
@@ -230,6 +230,6 @@ def check_situations(target: type[Target]) -> None:
         raise Unchecked(
             f"no sequence has reached {'; '.join(missed)}",
             "a call reaches its hooks only if its model changes a row, and returns something other than None",
-            "check the condition in stateful_tests/situations.py, and the options in model/arguments.py",
+            "check the condition in stateful_tests/cases/situations.py, and the options in model/arguments.py",
             "if the situation lies several calls deep, also name the one before it",
         )

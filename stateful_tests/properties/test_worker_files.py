@@ -12,10 +12,11 @@ from chaos.targets import Worker, select
 from model import worker as model
 from model.calls import Call
 from model.tables import row_types
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.database import write_rows
-from stateful_tests.failing_statements import failing_statement
-from stateful_tests.support import Cancelled, Returning, count_descriptors
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.callbacks import Cancelled, Returning
+from stateful_tests.execution.database import write_rows
+from stateful_tests.execution.failing_statements import failing_statement
+from stateful_tests.execution.files import count_descriptors
 
 SCHEMA = """
 CREATE TABLE jobs (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, qty INTEGER NOT NULL,

@@ -16,11 +16,11 @@ import pytest
 from chaos.targets import Client, Worker
 from model.calls import Call, predict
 from model.comparison import assert_same
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.coverage import each_change
-from stateful_tests.database import write_rows
-from stateful_tests.network import answers_to
-from stateful_tests.support import Cancelled
+from stateful_tests.cases.coverage import each_change
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.callbacks import Cancelled
+from stateful_tests.execution.database import write_rows
+from stateful_tests.execution.network import answers_to
 
 TRANSACTIONS = [
     f"{target.name}.{each.name}" for target in (Worker, Client) for each in target.operations if each.is_transaction

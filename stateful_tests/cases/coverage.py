@@ -15,8 +15,8 @@ from model.calls import Call
 from model.comparison import Model
 from model.operations import Operation
 from model.transitions import Transition
-from stateful_tests.prefixes import prefixes
-from stateful_tests.scenarios import BUSY_HISTORY, Scenario, plain_calls
+from stateful_tests.cases.prefixes import prefixes
+from stateful_tests.cases.scenarios import BUSY_HISTORY, Scenario, plain_calls
 
 COPIES = 1001
 """Of each row that a call changes. A program that commits in batches is likely to have at most 1,000 rows in each."""

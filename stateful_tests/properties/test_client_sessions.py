@@ -1,6 +1,6 @@
 """``run_client`` with publishers that split their lines, are slow, fall silent, or do not read.
 
-The calls of ``asyncio.sleep`` take no real time; see ``network.py``.
+The calls of ``asyncio.sleep`` take no real time; see ``execution/network.py``.
 """
 
 import asyncio
@@ -13,8 +13,9 @@ from chaos.targets import Client
 from model import client as model
 from model.comparison import assert_same
 from model.operations import OPERATIONS
-from stateful_tests.network import FOREVER_S, TIMEOUT_S, run_session
-from stateful_tests.support import count_descriptors, examples
+from stateful_tests.cases.effort import examples
+from stateful_tests.execution.files import count_descriptors
+from stateful_tests.execution.network import FOREVER_S, TIMEOUT_S, run_session
 
 TWO_EVENTS = b"EVENT 0 7\nEVENT 1 -2\n"
 

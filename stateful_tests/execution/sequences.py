@@ -1,6 +1,6 @@
 """Makes a given list of calls: a prefix, a kept regression test, or what the model check or Hypothesis has found.
 
-Each of those is reported from here, so a bug looks the same however it was found. Kept tests import ``check_calls``.
+Each of those is reported from here, so a bug looks the same however it was found.
 """
 
 from collections.abc import Iterator, Sequence
@@ -14,10 +14,10 @@ from model.comparison import Model, different_rows
 from model.guarantees import Breach, find_breach
 from model.operations import OPERATIONS
 from model.tables import State
-from stateful_tests.call_log import CALL_LOG, describe
-from stateful_tests.database import Program
-from stateful_tests.scenarios import plain_calls
-from stateful_tests.watchdog import Hang
+from stateful_tests.cases.scenarios import plain_calls
+from stateful_tests.execution.call_log import CALL_LOG, describe
+from stateful_tests.execution.database import Program
+from stateful_tests.execution.watchdog import Hang
 
 
 class Counterexample(AssertionError):

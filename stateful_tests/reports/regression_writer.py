@@ -5,16 +5,16 @@ from pathlib import Path
 
 from model.calls import REOPEN, Call, literal
 from model.tables import State
-from stateful_tests.violations import Counterexample
+from stateful_tests.execution.sequences import Counterexample
 
 TEMPLATE = '''\
 """Calls that once showed a bug. To run this test, put it in stateful_tests/regressions/."""
 
-{imports}
+from stateful_tests.regressions import {imports}
 
 
 def test_{function}({program}):
-    # fmt: off
+{setup}    # fmt: off
     calls = [
 {calls}
     ]
@@ -27,11 +27,14 @@ def write_regression_test(failure: Counterexample, directory: Path) -> Path:
     target = failure.target
     function = failure.calls[-1].operation if failure.calls else target.opener
     arguments = [type(target).__name__, target.name, "calls"]
+    setup = ""
     if failure.initial is not None:
         arguments.append(f"initial={_state(failure.initial)}")
+        setup = f"    model = {type(target).__name__}.model\n"
     source = TEMPLATE.format(
-        imports="\n".join(_imports(failure)),
+        imports=", ".join(_imports(failure)),
         function=function,
+        setup=setup,
         program=target.name,
         calls="\n".join(f"        {_call(call)}," for call in failure.calls),
         arguments=", ".join(arguments),
@@ -43,12 +46,9 @@ def write_regression_test(failure: Counterexample, directory: Path) -> Path:
 
 
 def _imports(failure: Counterexample) -> list[str]:
-    imports = [f"from chaos.targets import {type(failure.target).__name__}"]
-    if failure.initial is not None:
-        imports.append(f"from model import {failure.target.name} as model")
-    if names := sorted({"REOPEN" if call is REOPEN else "Call" for call in failure.calls}, reverse=True):
-        imports.append(f"from model.calls import {', '.join(names)}")
-    return [*imports, "from stateful_tests.violations import check_calls"]
+    """Return the names in the order that ruff expects."""
+    names = {"REOPEN" if call is REOPEN else "Call" for call in failure.calls} | {type(failure.target).__name__}
+    return [*sorted(names, key=lambda name: (not name.isupper(), name)), "check_calls"]
 
 
 def _call(call: Call) -> str:

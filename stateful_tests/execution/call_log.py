@@ -18,8 +18,8 @@ import pytest
 
 from chaos.process import Failure
 from model.calls import literal
-from stateful_tests.support import RAM_DISK
-from stateful_tests.watchdog import WATCHDOG, Hang
+from stateful_tests.execution.files import RAM_DISK
+from stateful_tests.execution.watchdog import WATCHDOG, Hang
 
 MAX_LINES = 1000
 MAX_VALUE_WIDTH = 160

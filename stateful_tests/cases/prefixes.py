@@ -19,8 +19,8 @@ from model.calls import Call
 from model.operations import OPERATIONS
 from model.search import Search
 from model.transitions import Transition
-from stateful_tests.scenarios import plain_calls
-from stateful_tests.situations import all_situations, situations_of
+from stateful_tests.cases.scenarios import plain_calls
+from stateful_tests.cases.situations import all_situations, situations_of
 
 MAX_CALLS = 8  # the deepest situations take about six
 MAX_ROWS = 2  # in each table; no situation needs a third job

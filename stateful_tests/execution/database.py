@@ -1,8 +1,10 @@
 """The real side of a comparison: a program under test, and an SQLite file that it has opened."""
 
 import sqlite3
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
+from enum import Enum
 from functools import partial
 from pathlib import Path
 from types import ModuleType
@@ -14,9 +16,10 @@ from model.calls import REOPEN, Call, RealCall, literal
 from model.comparison import Model, assert_same
 from model.operations import OPERATIONS
 from model.tables import State
-from stateful_tests.call_log import CALL_LOG
-from stateful_tests.network import answers_to
-from stateful_tests.support import Returning, result_of, temporary_directory
+from stateful_tests.execution.call_log import CALL_LOG
+from stateful_tests.execution.callbacks import Returning
+from stateful_tests.execution.files import temporary_directory
+from stateful_tests.execution.network import answers_to
 
 MAX_ROWS_LOGGED = 6
 
@@ -120,6 +123,18 @@ class Database:
         self._disconnect()
         kill_at(hook, self.target, self.path, call)
         self._connect()
+
+
+def result_of(call: Callable[[], object], errors: type[Enum]) -> object:
+    """Return what the call returns, or the member of ``errors`` that names the exception it raises."""
+    try:
+        return call()
+    except Exception as exception:
+        by_name = {error.value: error for error in errors}
+        for cls in type(exception).__mro__:
+            if cls.__name__ in by_name:
+                return by_name[cls.__name__]
+        raise
 
 
 def run_sql(path: Path, statement: str) -> None:
