@@ -56,7 +56,9 @@ class SqliteRows(Rows):
                 # The interceptors would take this for a write by the target. They ignore paths in bytes, so use one.
                 self._descriptor = os.open(os.fsencode(self._path), os.O_RDWR)
                 disable_durability(self._connection)
-            if tables is self._last_written and _has_rollback_journal(self._last_written_file):
+            # A call that opens the file itself may have switched it to WAL since the last write.
+            headers = (self._last_written_file, os.pread(self._descriptor, FORMAT_VERSIONS.stop, 0))
+            if tables is self._last_written and all(map(_has_rollback_journal, headers)):
                 overwrite(self._descriptor, self._last_written_file)
             else:
                 self._replace_rows(tables)
