@@ -272,8 +272,9 @@ CHANGE = Argument("change", None, _edits, few=one_of(), means=Meaning.JOB)
 JITTER = Argument("jitter", Kind.RATIO, one_of(0.01, 0, 0.02, 1), few=one_of(1), sets=columns.END_OF_BACKOFF)
 
 # What the two callbacks of run_once return. A string is the name of an exception.
+RESPONSES = (True, None, 1, False, "Retryable", "Permanent", "KeyError")
 CLAIM_TIME = Argument("claim_ms", TIMES, _moments, few=_present, means=Meaning.CLOCK)
-RESPONSE = Argument("response", None, one_of(True, None, 1, "Retryable", "Permanent", "KeyError"), few=_few_responses)
+RESPONSE = Argument("response", None, one_of(*RESPONSES), few=_few_responses)
 FINISH_TIME = Argument("finish_ms", TIMES, _ends_of_sending, few=_present, means=Meaning.CLOCK)
 
 # The event receiver

@@ -5,7 +5,7 @@ from itertools import takewhile
 from typing import Any, Self
 
 from .arguments import Argument, History
-from .operations import OPERATIONS, Choose, Operation
+from .operations import OPERATIONS, Choose, Operation, has_written
 from .tables import State
 from .worker import Lease
 
@@ -66,14 +66,24 @@ class Call:
     def with_kill(self, hook: str | None) -> Call:
         return Call(self.operation, *self.arguments, killed_at=hook, made_at=self.made_at)
 
-    def hooks(self, state: State) -> Mapping[str, bool]:
-        """Return the hooks that the call reaches in this state, and whether its change is committed by each."""
+    def hooks(self, state: State) -> Mapping[str, int]:
+        """Return the hooks that the call must reach in this state, and what a crash at each leaves of it."""
         operation = OPERATIONS[self.operation]
         return operation.hooks_reached(state, *operation.apply(state, self.arguments))
 
     def as_it_happens(self, state: State) -> Call:
-        """Return the call without its kill if it does not reach that hook in this state, as when it is refused."""
-        return self.with_kill(None) if self.killed_at and not self.hooks(state) else self
+        """Return the call without its kill if it need not reach that hook in this state, as when it is refused.
+
+        The model knows that only of a prescribed hook. Of any other, it assumes that a call reaches it if it writes.
+        """
+        if not self.killed_at:
+            return self
+        operation = OPERATIONS[self.operation]
+        if self.killed_at in operation.prescribed_hooks:
+            is_reached = bool(self.hooks(state))
+        else:
+            is_reached = has_written(state, *operation.apply(state, self.arguments))
+        return self if is_reached else self.with_kill(None)
 
     @property
     def times(self) -> list[int]:
@@ -133,9 +143,10 @@ REOPEN = Call("reopen")
 
 def predict(state: State, call: Call) -> tuple[State, object]:
     """Return the state after the call, and the result that the program must give. A killed call has no result."""
-    after, result = OPERATIONS[call.operation].apply(state, call.arguments)
-    if call.killed_at and (hooks := call.hooks(state)):
-        return (after if hooks[call.killed_at] else state), None
+    operation = OPERATIONS[call.operation]
+    if call.killed_at and (call.killed_at not in operation.prescribed_hooks or call.hooks(state)):
+        return operation.state_at(call.killed_at, state, call.arguments), None
+    after, result = operation.apply(state, call.arguments)
     return after, as_real(result)
 
 

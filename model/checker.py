@@ -13,14 +13,14 @@ for each combination of rows, clock and call. In the other nodes, only the guara
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import product
 
 from . import client, worker
-from .arguments import History
+from .arguments import FINISH_TIME, JITTER, RESPONSE, History
 from .calls import Call
 from .guarantees import find_breach
-from .operations import QUEUE, RECEIVER, Operation
+from .operations import QUEUE, RECEIVER, Caller, Operation
 from .search import Search
 from .tables import State
 from .transitions import Transition
@@ -111,6 +111,19 @@ def several_jobs(wider: int = 0) -> Scope:
     """Shorter sequences, because two jobs have about the square of the states of one."""
     rows = {"jobs": 2 + wider, "redrives": 1}
     return Scope(worker.State(), QUEUE, 6 + wider, rows, max_tickets=3 + wider, max_time_ms=3)
+
+
+def deliveries(wider: int = 0) -> Scope:
+    """Both attempts of a job, with every response of ``send``. The other scopes can afford only one or two."""
+    in_full = (RESPONSE, FINISH_TIME, JITTER)
+    operations = [
+        replace(
+            operation, arguments=[each._replace(few=None) if each in in_full else each for each in operation.arguments]
+        )
+        for operation in QUEUE
+        if operation.caller is Caller.PRODUCER or RESPONSE in operation.arguments
+    ]
+    return Scope(worker.State(), operations, 3 + wider, {"jobs": 1}, max_tickets=1 + wider, max_time_ms=2)
 
 
 def events(wider: int = 0) -> Scope:

@@ -90,8 +90,18 @@ def session(state: State, sent: bytes) -> Iterator[tuple[State, bytes]]:
         yield state, result
 
 
+def first_line_of_a_session(state: State, sent: bytes) -> State:
+    """Return the state after the first transaction of ``receive``."""
+    return receive(state, b"".join(complete_lines(sent)[:1]))[0]
+
+
+def migrated(state: State) -> State:
+    """Return what ``open_store`` makes of an old file. Any column or table that the file lacks has its default here."""
+    return state
+
+
 def seen_at(hook: str, before: State, after: State) -> State:
-    """Return the rows that a call's own connection sees at a hook. The cursor is the last thing to advance."""
+    """Return the rows that a call's own connection sees at a prescribed hook. The cursor advances last."""
     if hook == "after-total":
         return State((after.checkpoint[0]._replace(last=before.checkpoint[0].last),), after.ledger)
     return after

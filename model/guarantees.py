@@ -14,7 +14,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from . import client, results, worker
-from .arguments import TTLS
+from .arguments import RESPONSE, TTLS
 from .columns import Write, begins_a_life
 from .operations import OPERATIONS, Caller, has_written
 from .transitions import Transition, find_job, is_new_lease, leased_ids
@@ -355,6 +355,59 @@ def _no_job_is_stranded(step: Transition) -> Iterator[str]:
                 yield f"leaves {job.id!r} dead, and a redrive does not bring the job back"
 
 
+# What a worker makes of the response of ``send``. Only True confirms a delivery, and only two errors a failure.
+
+OUTCOMES = {"True": "ok", "'Retryable'": "retry", "'Permanent'": "permanent"}
+"""By the ``repr`` of the response, since 1 would pass for True."""
+
+
+@guarantee(QUEUE_GUARANTEES, "a job is done if send returns True, retried on Retryable, and dead on Permanent")
+def _known_outcomes_are_recorded(step: Transition) -> Iterator[str]:
+    """A retry may find no attempt or no time left. A clock that goes back, or an expired lease, records nothing."""
+    for response, job in _deliveries(step):
+        outcome = OUTCOMES.get(repr(response))
+        if outcome is None:
+            continue
+        (lease_until,) = step.requests(job._replace(status="leased"))["lease_until"]
+        allowed: list[tuple[str, str | None]]
+        if not step.times[0] <= step.times[-1] < lease_until:
+            allowed = [("leased", None)]
+        elif outcome == "retry":
+            allowed = [("pending", "retry"), ("dead", "exhausted"), ("dead", "deadline")]
+        else:
+            allowed = [("done", None) if outcome == "ok" else ("dead", "permanent")]
+        if (job.status, job.reason) not in allowed:
+            yield f"leaves {job.id!r} {job.status}, with reason={job.reason!r}, after {_sending(response, step)}"
+        if isinstance(step.result, Error) != (step.times[-1] < step.times[0]):
+            yield f"{results.told(step.result)} after {_sending(response, step)}"
+        if isinstance(step.result, dict) and step.result["status"] == "stale" and step.times[-1] < lease_until:
+            yield f"{results.told(step.result)}, but its lease has lasted until {lease_until} ms"
+
+
+@guarantee(QUEUE_GUARANTEES, "after any other result or error of send, the job stays leased, and the call raises")
+def _unknown_outcomes_are_raised(step: Transition) -> Iterator[str]:
+    for response, job in _deliveries(step):
+        if repr(response) not in OUTCOMES:
+            if job.status != "leased":
+                yield f"leaves {job.id!r} {job.status} after {_sending(response, step)}"
+            expected = response if isinstance(response, str) else Error.BAD_ACK.value
+            if not (isinstance(step.result, Error) and step.result.value == expected):
+                yield f"{results.told(step.result)} after {_sending(response, step)}, expected {expected}"
+
+
+def _deliveries(step: Transition) -> Iterator[tuple[object, Job]]:
+    """Yield the response of ``send``, with the new row of each job that the call has leased and sent."""
+    if step.changes_state and not step.operation.is_transaction and not step.call.killed_at:
+        for argument, response in step.call.declared():
+            if argument.name == RESPONSE.name:
+                yield from ((response, new) for old, new in step.jobs.updated if is_new_lease(old, new))
+
+
+def _sending(response: object, step: Transition) -> str:
+    ending = f"raised {response}" if isinstance(response, str) else f"returned {response}"
+    return f"send has {ending} at {step.times[-1]} ms"
+
+
 # What a caller is told. A call that is killed tells nothing.
 
 
@@ -430,8 +483,8 @@ def _about_the_status(step: Transition) -> Iterator[str]:
 
 
 def _about_the_change(step: Transition) -> Iterator[str]:
-    """An operation with hooks is no query. Its True says that it has written, and its number what it has written."""
-    if not step.result or not step.operation.hooks:
+    """Except from a query, True says that the call has written, and a number what it has written."""
+    if not step.result or not step.operation.prescribed_hooks:
         return
     if step.result is True or (step.result in STATUSES and step.tickets):
         if not has_written(step.before, step.after, step.result):

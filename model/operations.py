@@ -19,8 +19,14 @@ from .tables import State, renumbered
 Choose = Callable[[Sequence[Any]], Any]
 """Returns one of the options. Behind it is Hypothesis, or a random generator."""
 
-ROLLED_BACK = False
-COMMITTED = True
+# What a crash at a fault hook leaves of the call
+ROLLED_BACK = 0
+COMMITTED = 1
+"""Its transaction. Of a call with several, such as ``run_once``, only the first."""
+ALL_COMMITTED = 2
+
+PRESCRIBED_HOOKS = ("after-claim", "after-finish", "after-audit", "after-redrive", "after-total", "after-commit")
+"""The contracts say which calls reach these, and what the rows are by then. Any other hook may be anywhere."""
 
 
 class Caller(Enum):
@@ -40,13 +46,16 @@ class Operation:
     model: Callable[..., tuple[Any, object]]
     """Takes a state and the arguments. The program's function has the same name."""
     arguments: Sequence[Argument]
-    hooks: Mapping[str, bool] = field(default_factory=dict)
-    """The fault hooks, in order, and what becomes of the change after a crash at each."""
+    hooks: Mapping[str, int] = field(default_factory=dict)
+    """The fault hooks, in order, and what a crash at each leaves of the call."""
     needs: tuple[str, ...] = ()
     """A random call is worth trying only if some job has one of these statuses."""
     is_transaction: bool = True
     """Whether the function takes a connection, and is a single transaction on it."""
-    _: KW_ONLY  # The rest is for the queue.
+    _: KW_ONLY
+    first_transaction: Callable[..., Any] | None = None
+    """If the function has several, this takes the arguments of the model, and returns the state after the first."""
+    # The rest is for the queue.
     caller: Caller | None = None
     writes: tuple[str, ...] = ()
     """The columns that may change in an existing job, and the tables whose rows may come and go. A query has none."""
@@ -75,6 +84,15 @@ class Operation:
         """The parameters with a default in the model. A program gets them by name, so they may follow ``fault``."""
         parameters = inspect.signature(self.model).parameters.values()  # noqa: TID251 - a model imports all its types
         return {parameter.name for parameter in parameters if parameter.default is not parameter.empty}
+
+    @cached_property
+    def prescribed_hooks(self) -> Mapping[str, int]:
+        names = PRESCRIBED_HOOKS if self.is_transaction else ()
+        return {name: left for name, left in self.hooks.items() if name in names}
+
+    @property
+    def is_query(self) -> bool:
+        return self.is_transaction and not self.writes and not self.prescribed_hooks
 
     def apply(self, state: State, values: Sequence[Any]) -> tuple[State, object]:
         """Run the model. A model that deletes rows need not close the gaps in their numbers."""
@@ -111,11 +129,19 @@ class Operation:
         """Return the options of the argument that follows these. A duration depends on the time of its own call."""
         return self.arguments[len(values)].options(history.at(*self.times_in(values)))
 
-    def hooks_reached(self, before: State, after: State, result: object) -> Mapping[str, bool]:
-        """Return the hooks of a call. A call that writes nothing has none, nor has a claim that only quarantines."""
+    def hooks_reached(self, before: State, after: State, result: object) -> Mapping[str, int]:
+        """Return the hooks that a call must reach. There are none if it writes nothing, or only quarantines jobs."""
         if result in (None, []) or not has_written(before, after, result):
             return {}
-        return self.hooks
+        return self.prescribed_hooks
+
+    def state_at(self, hook: str, state: State, values: Sequence[Any]) -> State:
+        """Return what a call has committed when it first reaches a hook."""
+        if self.hooks[hook] == ROLLED_BACK:
+            return state
+        if self.hooks[hook] == COMMITTED and self.first_transaction:
+            return self.first_transaction(state, *values)
+        return self.apply(state, values)[0]
 
 
 def _wrong_types(values: Mapping[str, object]) -> Iterator[str]:
@@ -126,8 +152,13 @@ def _wrong_types(values: Mapping[str, object]) -> Iterator[str]:
             yield from (f"in the Argument {argument.name}, {mistake}" for mistake in argument.wrong_types())
     else:
         yield "`arguments` must be a list of Arguments, such as [arg.TICKET, arg.NOW]"
-    if not (isinstance(hooks, Mapping) and _holds_only(str, hooks) and _holds_only(bool, hooks.values())):
-        yield '`hooks` must map each name to ROLLED_BACK or COMMITTED, such as {"after-commit": COMMITTED}'
+    outcomes = (ROLLED_BACK, COMMITTED, ALL_COMMITTED)
+    if not (
+        isinstance(hooks, Mapping) and _holds_only(str, hooks) and all(each in outcomes for each in hooks.values())
+    ):
+        yield '`hooks` must map each name to ROLLED_BACK, COMMITTED or ALL_COMMITTED, as in {"after-commit": COMMITTED}'
+    if not (values["first_transaction"] is None or callable(values["first_transaction"])):
+        yield "`first_transaction` must be a function of the model"
     if not _holds_only(str, values["needs"]):
         yield '`needs` must be a tuple of statuses, such as ("leased",) with its comma'
     if not isinstance(values["is_transaction"], bool):
@@ -198,6 +229,7 @@ QUEUE = (
         writes=("status", "attempts", "token", "available_at", "owner", "lease_until", "reason"),
         needs=("pending", "leased"),
         is_transaction=False,
+        first_transaction=worker.claim_of_a_run,
     ),
     Operation(
         worker.edit,  # plain SQL
@@ -212,7 +244,12 @@ QUEUE = (
 RECEIVER = (
     Operation(client.apply_event, [arg.SEQ, arg.DELTA], hooks={"after-total": ROLLED_BACK, "after-commit": COMMITTED}),
     Operation(client.consume_line, [arg.LINE], hooks={"after-total": ROLLED_BACK, "after-commit": COMMITTED}),
-    Operation(client.receive, [arg.SENT], is_transaction=False),  # a whole session of run_client
+    Operation(
+        client.receive,  # a whole session of run_client
+        [arg.SENT],
+        is_transaction=False,
+        first_transaction=client.first_line_of_a_session,
+    ),
 )
 
 OPERATIONS = {operation.name: operation for operation in (*QUEUE, *RECEIVER)}

@@ -1,6 +1,7 @@
 """A call in the model, with what it has done to the rows. The guarantees and the situations judge these."""
 
 from collections.abc import Iterator, Sequence
+from enum import Enum
 from typing import Any, NamedTuple, Self
 
 from . import worker
@@ -100,6 +101,12 @@ class Transition:
 
     def next_history(self) -> History:
         return self.history.at(*self.times).followed_by(self.after)
+
+    @property
+    def kind(self) -> tuple[object, ...]:
+        """The arrows of the state diagram that the call takes, and the kind of its result, without ids or times."""
+        result = self.result if isinstance(self.result, Enum) else (type(self.result), bool(self.result))
+        return self.call.operation, frozenset(self.jobs.moves()), self.changes_state, result
 
     # Who makes a call of the queue
 

@@ -155,6 +155,20 @@ def run_once(
     return send_and_finish(state, ticket, claim_ms, response, finish_ms, jitter)
 
 
+def claim_of_a_run(
+    state: State,
+    owner: str,
+    claim_ms: int,
+    _response: object,
+    _finish_ms: int,
+    _jitter: float,
+    lease_ms: int,
+    *_: object,
+) -> State:
+    """Return the state after the first transaction of ``run_once``."""
+    return claim(state, owner, claim_ms, lease_ms)[0]
+
+
 def send_and_finish(
     state: State, ticket: Lease, claim_ms: int, response: object, finish_ms: int, jitter: float
 ) -> tuple[State, dict[str, object] | Error]:
@@ -191,6 +205,11 @@ def edit(state: State, change: tuple[str, str, Any]) -> tuple[State, None]:
     return state._replace(jobs=tuple(jobs)), None
 
 
+def migrated(state: State) -> State:
+    """Return what ``open_queue`` makes of an old file. Any column or table that the file lacks has its default here."""
+    return state
+
+
 def ticket_of(job: Job) -> Lease | None:
     """Return the ticket of the job's lease, which may have expired, or None if the job is not leased."""
     if job.owner is None or job.lease_until is None:
@@ -199,7 +218,7 @@ def ticket_of(job: Job) -> Lease | None:
 
 
 def seen_at(hook: str, before: State, after: State) -> State:
-    """Return the rows that a call's own connection sees at a hook. The audit row is written before the job changes."""
+    """Return the rows that a call's own connection sees at a prescribed hook. The audit row is written first."""
     if hook == "after-audit":
         return before._replace(redrives=after.redrives)
     return after

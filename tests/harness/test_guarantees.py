@@ -15,7 +15,7 @@ from model import arguments as arg
 from model import checker, client, diagram, worker
 from model.calls import Call
 from model.guarantees import QUEUE_GUARANTEES, RECEIVER_GUARANTEES, find_breach
-from model.operations import OPERATIONS, QUEUE, Caller, Operation
+from model.operations import COMMITTED, OPERATIONS, QUEUE, Caller, Operation
 from model.transitions import Transition
 from stateful_tests import test_worker
 from stateful_tests.execution.database import Program
@@ -23,7 +23,7 @@ from stateful_tests.execution.sequences import Violation, check_calls
 from stateful_tests.machine import Tally
 
 FREE = {"owner": None, "lease_until": None}
-HOOKS = {"after-commit": True}
+HOOKS = {"after-commit": COMMITTED}
 ANYTHING = (*worker.Job._fields, *worker.State._fields)
 
 
@@ -389,6 +389,8 @@ def model_with(old, new, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "words"), MISTAKES, ids=[new or f"without {old}" for old, new, _ in MISTAKES])
 def test_a_mistake_in_the_model_breaks_a_guarantee(monkeypatch, old, new, words):
+    """The guarantee on the responses of ``send`` finds some mistakes of ``finish`` in fewer calls, so it is off."""
+    monkeypatch.delitem(QUEUE_GUARANTEES, next(sentence for sentence in QUEUE_GUARANTEES if KNOWN in sentence))
     operations = model_with(old, new, monkeypatch)
     scopes = (replace(scope, operations=operations) for scope in (checker.several_jobs(), checker.one_job()))
     calls = next(filter(None, (checker.check(scope).counterexample for scope in scopes)))
@@ -396,10 +398,43 @@ def test_a_mistake_in_the_model_breaks_a_guarantee(monkeypatch, old, new, words)
         check_calls(Worker, Worker.shipped().load(), calls)
 
 
+KNOWN, UNKNOWN = "done if send returns True", "any other result or error of send"
+WRONG_DELIVERIES = [
+    ('outcome = "ok"', 'outcome = "permanent"', KNOWN),
+    ('outcome = "retry"', 'outcome = "ok"', KNOWN),
+    ('outcome = "retry"', 'outcome = "permanent"', KNOWN),
+    ('outcome = "permanent"', 'outcome = "retry"', KNOWN),
+    ('outcome = "permanent"', 'outcome = "ok"', KNOWN),
+    ('outcome = "permanent"', "return state, Error.BAD_ACK", KNOWN),
+    ('outcome = "permanent"', 'outcome = "permanent" if ticket.attempt == 1 else "ok"', KNOWN),
+    ("if finish_ms < claim_ms:", "if False:", KNOWN),
+    ('status or "stale"', '"stale"', KNOWN),
+    ("outcome, finish_ms, delay_ms)", "outcome, claim_ms, delay_ms)", KNOWN),
+    ("if response is True:", "if response == True:", UNKNOWN),
+    ("if response is True:", "if response is True or response is None:", UNKNOWN),
+    ('response == "Permanent"', 'response in ("Permanent", False)', UNKNOWN),
+    ('response == "Retryable"', 'response in ("Retryable", "KeyError")', UNKNOWN),
+    ("return state, Error.KEY_ERROR", "return state, Error.BAD_ACK", UNKNOWN),
+    ("return state, Error.BAD_ACK", "return state, None", UNKNOWN),
+]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "words"), WRONG_DELIVERIES, ids=[f"{old} as {new}" for old, new, _ in WRONG_DELIVERIES]
+)
+def test_a_mistake_about_a_response_of_send_breaks_a_guarantee(monkeypatch, old, new, words):
+    model_with(old, new, monkeypatch)
+    history = arg.History(worker.State())
+    for call in checker.check(checker.deliveries()).counterexample:
+        step = Transition(history, call)
+        history = step.next_history()
+    assert any(words in sentence and any(check(step)) for sentence, check in QUEUE_GUARANTEES.items())
+
+
 @pytest.mark.parametrize("sentence", QUEUE_GUARANTEES | RECEIVER_GUARANTEES)
 def test_each_guarantee_has_a_wrong_model(sentence):
     assert any(words in sentence for _, words, _ in WRONG_MODELS.values()) or any(
-        words in sentence for *_, words in MISTAKES
+        words in sentence for *_, words in (*MISTAKES, *WRONG_DELIVERIES)
     )
 
 

@@ -36,6 +36,8 @@ def test_only_a_call_that_writes_has_hooks(after, result, has_hooks):
         ("arguments", ["qty"]),
         ("hooks", ("after-commit",)),
         ("hooks", {"after-commit": "ROLLED_BACK"}),
+        ("hooks", {"after-commit": 3}),
+        ("first_transaction", "claim"),
         ("needs", "leased"),
         ("is_transaction", Caller.WORKER),
         ("caller", "worker"),

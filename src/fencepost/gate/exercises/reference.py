@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from fencepost.gate.exercises.model import calls, client, worker
 from fencepost.gate.exercises.model.arguments import Argument, History, Kind
 from fencepost.gate.exercises.model.guarantees import Breach, Check, find_breach
-from fencepost.gate.exercises.model.operations import OPERATIONS, QUEUE, Operation
+from fencepost.gate.exercises.model.operations import OPERATIONS, QUEUE, ROLLED_BACK, Operation
 from fencepost.gate.exercises.model.transitions import Transition
 from fencepost.model.base import Call, ExplorationLimits, Invariant, Model, Raised, Step
 
@@ -33,10 +33,10 @@ class ReferenceModel(Model):
 
     @cached_property
     def hooks(self) -> dict[str, Mapping[str, bool]]:
-        return {operation.name: operation.hooks for operation in self.table if operation.hooks}
+        return {each.name: _as_flags(each.prescribed_hooks) for each in self.table if each.prescribed_hooks}
 
     def hooked(self, before: Any, call: Call, after: Any, reply: object) -> Mapping[str, bool]:
-        return OPERATIONS[call.function].hooks_reached(before, after, reply)
+        return _as_flags(OPERATIONS[call.function].hooks_reached(before, after, reply))
 
     @property
     def invariants(self) -> dict[str, Invariant]:
@@ -46,6 +46,11 @@ class ReferenceModel(Model):
     def _steps(self, state: Any, call: Call) -> Sequence[Step]:
         after, result = OPERATIONS[call.function].apply(state, _values_of(call))
         return [as_step(after, result if call.function in RETURN_A_LEASE else calls.as_real(result))]
+
+
+def _as_flags(hooks: Mapping[str, int]) -> dict[str, bool]:
+    """Return, for each hook of a transaction, whether that is committed by then."""
+    return {name: left != ROLLED_BACK for name, left in hooks.items()}
 
 
 @cache
