@@ -1,30 +1,30 @@
-"""The experiments: a SIGKILL at a fault hook or elsewhere, two concurrent claims, and a death at the worst moment.
+"""The experiments: a SIGKILL at a fault hook, two concurrent claims, and a death at the worst moment.
 
-Each experiment returns a summary of what it saw, or raises ``Failure``.
+Each experiment returns a summary of what it saw, or raises ``Failure``. Those on opening a file are in ``opening.py``.
 """
 
 import asyncio
 import queue
-import sqlite3
-from contextlib import closing
+from collections import Counter
+from collections.abc import Hashable, Iterator
 from functools import partial
 from pathlib import Path
 from random import Random
 from types import ModuleType
 from typing import Any
-from unittest import mock
 
-from chaos.process import TIMEOUT_S, Failure, Paused, Process, Raised, Result, Returned
+from chaos.process import TIMEOUT_S, Failure, HookNotReached, Paused, Raised, Returned
 from chaos.servers import HOST, Publisher, Receiver, post, running
-from chaos.targets import Fault, Target, Worker
+from chaos.targets import Fault, Target
 from chaos.trial import Trial, new_trial
 from model.arguments import History
 from model.calls import Call, literal
-from model.operations import Operation
+from model.operations import ROLLED_BACK, Operation
 from model.transitions import Transition
 
 MAX_WALK_LENGTH = 20
 MAX_WALKS = 2000  # for each shipped operation, more than one walk in ten ends in a suitable call
+MAX_MISSES = 10
 
 # For ``claim_concurrently`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
 JOB_ID = "snack"
@@ -44,28 +44,46 @@ BOB_CLAIMS = Call("claim", "bob", START_MS, LEASE_MS)
 
 
 def kill_at_hook(target: Target, operation: Operation, hook: str, rounds: int, random: Random) -> str:
-    """Kill a process at a hook. Its call must be atomic, and another process must be able to continue."""
+    """Kill a process at a hook. Only what is committed by then may remain, and another process must go on."""
+    misses: Counter[Hashable] = Counter()
     for _ in range(rounds):
-        *setup, fatal_call = _random_calls_ending_in(operation, target, random)
-        with new_trial(target) as trial:
-            with trial.start_process() as victim:
-                for call in setup:
-                    trial.check_call(victim, call)
+        for setup, last in _random_walks(operation, target, random):
+            # The model knows which calls reach a prescribed hook. For any other, try each kind of call a few times.
+            is_prescribed = hook in operation.prescribed_hooks
+            if last.call.hooks(last.before) if is_prescribed else misses[last.kind] < MAX_MISSES:
+                if _kill_and_recover(target, setup, last.call, hook, must_reach=is_prescribed):
+                    break
+                misses[last.kind] += 1
+        else:
+            raise Failure(
+                f"in {MAX_WALKS} random sequences, no call of {operation.name} has reached the hook {hook}; "
+                "check the program, its model, and the hooks, arguments and needs in model/operations.py"
+            )
+    return f"{'rolled back' if operation.hooks[hook] == ROLLED_BACK else 'committed'} in {rounds} of {rounds} kills"
+
+
+def _kill_and_recover(target: Target, setup: list[Call], fatal_call: Call, hook: str, *, must_reach: bool) -> bool:
+    """Return whether the call has reached the hook."""
+    with new_trial(target) as trial:
+        with trial.start_process() as victim:
+            for call in setup:
+                trial.check_call(victim, call)
+            try:
                 trial.kill_during(victim, fatal_call, hook)
-            _recover(trial, fatal_call)
-    return f"{'committed' if operation.hooks[hook] else 'rolled back'} in {rounds} of {rounds} kills"
+            except HookNotReached:
+                if must_reach:
+                    raise
+                return False
+        trial.log("a new process opens the database")
+        with trial.start_process() as survivor:
+            trial.check_rows()
+            trial.check_call(survivor, fatal_call)  # a caller that got no result retries
+            trial.check_call(survivor, target.next_write(trial.model.rows))
+    return True
 
 
-def _recover(trial: Trial, fatal_call: Call) -> None:
-    trial.log("a new process opens the database")
-    with trial.start_process() as survivor:
-        trial.check_rows()
-        trial.check_call(survivor, fatal_call)  # a caller that got no result retries
-        trial.check_call(survivor, trial.target.next_write(trial.model.rows))
-
-
-def _random_calls_ending_in(wanted: Operation, target: Target, random: Random) -> list[Call]:
-    """Return a short random sequence of calls that all change the model's state. The last reaches the wanted hooks."""
+def _random_walks(wanted: Operation, target: Target, random: Random) -> Iterator[tuple[list[Call], Transition]]:
+    """Yield short random sequences of calls that all change the model's state, each with a call to make after it."""
     transactions = [operation for operation in target.operations if operation.is_transaction]
     for _ in range(MAX_WALKS):
         history = History(target.model.State())
@@ -77,99 +95,8 @@ def _random_calls_ending_in(wanted: Operation, target: Target, random: Random) -
             if advanced.state != history.state:
                 calls.append(call)
                 history = advanced
-        if wanted.is_worth_trying(history):
-            call = Call.pick(wanted, history, random.choice)
-            if call.hooks(history.state):
-                return [*calls, call]
-    raise Failure(
-        f"in {MAX_WALKS} random sequences, no call of {wanted.name} has changed the state of the model; "
-        "check its model, and its arguments and needs in model/operations.py"
-    )
-
-
-# A SIGKILL while the tables are created
-
-
-def kill_while_creating(target: Target) -> str:
-    """Kill a process at every SQL statement with which it opens a new file. The next process must not notice."""
-    kills = 0
-    while True:
-        with new_trial(target) as trial:
-            if not _crash_while_opening(trial, statements=kills + 1):
-                break
-            kills += 1
-            tables = _tables(trial.database) & set(trial.model.rows._fields)
-            if isinstance(target, Worker) and len(tables) == 1:  # the client's exercise does not require this
-                raise Failure(f"only the table {tables.pop()} exists, expected both or neither")
-            _recover(trial, target.next_write(trial.model.rows))
-    if kills == 0:
-        raise Failure("opening a new file executed no SQL statement on a connection from sqlite3.connect")
-    return f"recovered in {kills} of {kills} kills"
-
-
-def _crash_while_opening(trial: Trial, statements: int) -> bool:
-    """Kill a process before that many statements have run. Return False if it needs fewer."""
-    with new_trial(trial.target) as elsewhere, elsewhere.start_process() as victim:
-        trial.log(f"a process opens a new file, to be killed at SQL statement number {statements}")
-        victim.begin(partial(_open_step_by_step, trial.target, trial.database))
-        is_running = _advance(victim, statements)
-        trial.kill(victim)
-        return is_running
-
-
-def _advance(process: Process, steps: int) -> bool:
-    """Resume a call that many times, and return whether it is still running."""
-    return all(isinstance(process.step(), Paused) for _ in range(steps))
-
-
-def _open_step_by_step(target: Target, database: Path, _module: ModuleType, pause: Fault) -> None:
-    """Open the database, and pause before each statement. This runs in a child process."""
-    connect = sqlite3.connect
-
-    def connect_and_trace(*arguments: Any, **keywords: Any) -> sqlite3.Connection:
-        con: sqlite3.Connection = connect(*arguments, **keywords)
-        con.set_trace_callback(pause)
-        return con
-
-    # The program creates the connection itself. It is imported again, in case it says `from sqlite3 import connect`.
-    with mock.patch("sqlite3.connect", connect_and_trace):
-        target.open(target.load(), database).close()
-
-
-def _tables(database: Path) -> set[str]:
-    with closing(sqlite3.connect(database)) as con:
-        return {name for (name,) in con.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
-
-
-# A SIGKILL that leaves a hot journal
-
-
-def leave_hot_journal(target: Target) -> str:
-    """Kill a process when half of its transaction is in the database file. The next one must roll that back."""
-    with new_trial(target) as trial, trial.start_process() as victim, trial.start_process() as survivor:
-        trial.check_call(victim, target.next_write(trial.model.rows))
-        trial.log("a process deletes all rows, to be killed before its COMMIT")
-        victim.begin(partial(_overflow_the_cache, trial.database, trial.model.rows._fields))
-        victim.run_to_hook("before-commit")
-        trial.kill(victim)
-
-        if isinstance(target, Worker):
-            trial.log(f"run_file as bob at {START_MS} ms")
-            result = survivor.call(partial(_run_file, trial.database, None, "bob", START_MS))
-            trial.check_result(Call("run_once", "bob", START_MS, ACCEPTED, START_MS, JITTER, LEASE_MS), result)
-        _recover(trial, target.next_write(trial.model.rows))
-    return "rolled back"
-
-
-def _overflow_the_cache(database: Path, tables: tuple[str, ...], _module: ModuleType, pause: Fault) -> None:
-    """Change more pages than SQLite can hold, so that it writes them before the COMMIT. This runs in a child."""
-    con = sqlite3.connect(database, isolation_level=None)
-    con.execute("PRAGMA cache_size = 1")
-    con.execute("BEGIN")
-    for table in tables:
-        con.execute(f"DELETE FROM {table}")  # noqa: S608 - the names are the model's
-    con.execute("CREATE TABLE ballast AS SELECT zeroblob(1000000)")
-    pause("before-commit")
+        if wanted.can_be_called(history):
+            yield calls, Transition(history, Call.pick(wanted, history, random.choice))
 
 
 # Two processes claim concurrently
@@ -204,14 +131,14 @@ def _interleave_claims(trial: Trial, steps: int) -> None:
         trial.check_call(alice, ENQUEUE)
         trial.log(f"{ALICE_CLAIMS}, paused at SQL statement or hook number {steps}")
         alice.begin(ALICE_CLAIMS)
-        if not _advance(alice, steps):
+        if not alice.advance(steps):
             return  # this claim was shorter than the one that was counted
 
         bob_result = bob.call(BOB_CLAIMS)
         trial.log(f"concurrently, {BOB_CLAIMS} {bob_result}")
         alice_result = alice.run_to_end()
         trial.log(f"alice resumed; her claim {alice_result}")
-        if _is_locked(bob_result):
+        if bob_result.is_locked:
             bob_result = bob.call(BOB_CLAIMS)
             trial.log(f"bob retried; his claim {bob_result}")
 
@@ -222,10 +149,6 @@ def _interleave_claims(trial: Trial, steps: int) -> None:
     for call, result in claims:
         trial.check_result(call, result)
     trial.check_rows()
-
-
-def _is_locked(result: Result) -> bool:
-    return isinstance(result, Raised) and "database is locked" in result.message
 
 
 # A worker dies after sending
@@ -264,11 +187,11 @@ def die_after_sending(target: Target) -> str:
     return "job sent twice, applied once"
 
 
-def _run_file(database: Path, port: int | None, owner: str, now_ms: int, worker: ModuleType, pause: Fault) -> object:
-    """Deliver one job to the receiver, if there is one. This runs in a child process."""
+def _run_file(database: Path, port: int, owner: str, now_ms: int, worker: ModuleType, pause: Fault) -> object:
+    """Deliver one job to the receiver. This runs in a child process."""
 
     def send(event: dict[str, Any]) -> bool:
-        accepted = port is None or post(port, event)
+        accepted = post(port, event)
         pause("after-send")
         return accepted
 

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from chaos import experiments
+from chaos import experiments, opening
 from chaos.process import Failure
 from chaos.targets import Target, Worker
 from chaos.trial import DATABASE_NAME, database_files, new_trial
@@ -66,8 +66,8 @@ def experiments_on(target: Target, seed: int, rounds: int = DEFAULT_ROUNDS) -> I
             name = f"SIGKILL {operation.name} at {hook}"
             random = Random(f"{seed} {name}")  # one each, so that an experiment makes the same calls alone
             yield experiment(name, experiments.kill_at_hook, operation, hook, rounds, random)
-    yield experiment("SIGKILL while creating the tables", experiments.kill_while_creating)
-    yield experiment("SIGKILL leaves a hot journal", experiments.leave_hot_journal)
+    yield experiment("SIGKILL while opening a file", opening.kill_while_opening)
+    yield experiment("two processes open a file at once", opening.open_concurrently)
     if isinstance(target, Worker):
         yield experiment("two processes claim concurrently", experiments.claim_concurrently)
         yield experiment("a worker dies after sending", experiments.die_after_sending)

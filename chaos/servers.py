@@ -1,18 +1,22 @@
 """The other ends of the network: an HTTP service that workers send their jobs to, and a publisher of events."""
 
+import asyncio
 import http.client
 import json
 import queue
 import socketserver
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 HOST = "127.0.0.1"
 SESSION_TIMEOUT_S = 5.0
+RECEIVE_TIMEOUT_S = 10
 SHUTDOWN_POLL_S = 0.01  # socketserver can only poll for shutdown, by default twice a second
 
 
@@ -86,3 +90,27 @@ def post(port: int, event: dict[str, Any]) -> bool:
     with closing(http.client.HTTPConnection(HOST, port)) as connection:
         connection.request("POST", "/", json.dumps(event))
         return connection.getresponse().status == HTTPStatus.NO_CONTENT
+
+
+def answers_to(
+    client: ModuleType, path: Path, lines: list[bytes], fault: Callable[[str], object] | None = None
+) -> bytes:
+    """Connect ``run_client`` to a publisher that sends these lines. Return everything that the publisher gets back."""
+
+    async def run() -> bytes:
+        received: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+
+        async def publish(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            # Closing with unread data resets the connection and can discard the ACKs, so send everything at once.
+            writer.write(b"".join(lines))
+            writer.write_eof()
+            with closing(writer):
+                received.set_result(await reader.read())
+
+        async with await asyncio.start_server(publish, HOST, 0) as server:
+            host, port = server.sockets[0].getsockname()
+            with suppress(client.BadLine, client.Conflict, client.Gap):  # each shows as a missing ACK
+                await client.run_client(str(path), host, port, RECEIVE_TIMEOUT_S, fault)
+            return await asyncio.wait_for(received, RECEIVE_TIMEOUT_S)
+
+    return asyncio.run(run())

@@ -13,6 +13,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, ClassVar, Self
 
+from chaos.callbacks import with_callbacks
 from model import client as client_model
 from model import worker as worker_model
 from model.calls import Call, RealCall  # kept regression tests import RealCall from here
@@ -79,6 +80,7 @@ class Target(ABC):
     def perform(module: ModuleType, con: sqlite3.Connection, call: RealCall, fault: Fault | None) -> object:
         """Run the call on the module under test. The required arguments are positional, which checks their order."""
         operation = OPERATIONS[call.function]
+        call = with_callbacks(call, module)
         required = [value for name, value in call.keywords.items() if name not in operation.optional]
         named = {name: value for name, value in call.keywords.items() if name in operation.optional}
         if operation.hooks:

@@ -1,6 +1,7 @@
 """One run of an experiment: a database, the state that the model predicts for it, and the comparison of the two."""
 
 import ast
+import os
 import sqlite3
 import tempfile
 from collections.abc import Iterator
@@ -34,12 +35,15 @@ class Trial:
         """Kill a process, and save the files that it leaves: the next connection rolls back and deletes the journal."""
         process.kill()
         self.files_after_kill = self.read_files()
+        for file in database_files(self.database.parent):
+            os.utime(file, (0, 0))  # a restart may come long after a crash
 
     def kill_during(self, process: Process, call: Call, hook: str) -> None:
         """Kill a process at a hook of a call, and advance the model by as much of the call as must survive."""
         self.log(f"{call}  # SIGKILL at {hook}")
-        process.kill_during(call.real(), hook)
-        self.files_after_kill = self.read_files()
+        process.begin(call)
+        process.run_to_hook(hook)
+        self.kill(process)
         self.model.run(call.with_kill(hook))
 
     def read_files(self) -> dict[str, bytes]:

@@ -30,8 +30,8 @@ WORKER_ROWS = [
     "SIGKILL redrive at after-audit",
     "SIGKILL redrive at after-redrive",
     "SIGKILL redrive at after-commit",
-    "SIGKILL while creating the tables",
-    "SIGKILL leaves a hot journal",
+    "SIGKILL while opening a file",
+    "two processes open a file at once",
     "two processes claim concurrently",
     "a worker dies after sending",
 ]
@@ -40,8 +40,8 @@ CLIENT_ROWS = [
     "SIGKILL apply_event at after-commit",
     "SIGKILL consume_line at after-total",
     "SIGKILL consume_line at after-commit",
-    "SIGKILL while creating the tables",
-    "SIGKILL leaves a hot journal",
+    "SIGKILL while opening a file",
+    "two processes open a file at once",
     "a client dies before its ACK",
 ]
 
@@ -84,7 +84,7 @@ def test_the_shipped_files_pass_every_row():
 
 @pytest.mark.parametrize(
     ("worker", "client"),
-    [("class_based", "dataclasses_and_types"), ("one_update_returning", "upsert"), ("sql_heavy", "context_managers")],
+    [("class_based", "dataclasses_and_types"), ("one_update_returning", "upsert"), ("sql_heavy", "sql_heavy")],
 )
 def test_alternative_solutions_pass_every_row(worker, client):
     files = ["--worker", ALTERNATIVES / f"worker/{worker}.py", "--client", ALTERNATIVES / f"client/{client}.py"]
@@ -140,7 +140,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             "worker",
             SEND,
             f'finish(con, ticket, "ok", first_ms); {SEND}',
-            ["SIGKILL leaves a hot journal", "a worker dies after sending"],
+            ["a worker dies after sending"],
             'status="done"',
             id="a job is done before it is sent",
         ),
@@ -198,8 +198,8 @@ def test_experiments_can_be_listed_and_selected():
     titles = [*(f"worker: {row}" for row in WORKER_ROWS), *(f"client: {row}" for row in CLIENT_ROWS)]
     assert run_chaos("--list").stdout.splitlines() == titles
     assert all(sum(title in other for other in titles) == 1 for title in titles)  # so each can be selected alone
-    run = run_chaos("-k", "AFTER-AUDIT", "-k", "client: SIGKILL leaves", "--rounds", 1)
-    assert rows(run.stdout, "ok") == ["SIGKILL redrive at after-audit", "SIGKILL leaves a hot journal"]
+    run = run_chaos("-k", "AFTER-AUDIT", "-k", "client: SIGKILL while", "--rounds", 1)
+    assert rows(run.stdout, "ok") == ["SIGKILL redrive at after-audit", "SIGKILL while opening a file"]
 
 
 def test_the_printed_command_repeats_one_experiment(tmp_path):
@@ -212,13 +212,25 @@ def test_the_printed_command_repeats_one_experiment(tmp_path):
 
 
 def test_a_failure_keeps_the_database_and_the_journal_as_the_kill_left_them(tmp_path):
-    file = broken_copy(tmp_path, "worker", SEND, 'outcome = "permanent"')
-    run = run_chaos("--worker", file, "-k", "hot journal", "--results", tmp_path)
+    spill = 'con.execute("PRAGMA cache_size = 1"); con.execute("CREATE TABLE ballast AS SELECT zeroblob(1000000)")'
+    changed = f'{spill}; {AFTER_TOTAL}; con.execute("DROP TABLE ballast"); _reach(fault, "after-commit")'
+    run = run_chaos(
+        "--client",
+        broken_copy(tmp_path, "client", AFTER_TOTAL, changed),
+        "-k",
+        "apply_event at after-commit",
+        "--results",
+        tmp_path,
+    )
     database = Path(re.search(r"database: (.*), with chaos.db-journal\n", run.stdout)[1])
-    size = database.stat().st_size
+    journal = Path(f"{database}-journal")
+    assert journal.stat().st_size > 0
     with closing(sqlite3.connect(database)) as con:
-        assert con.execute("SELECT status FROM jobs").fetchall() == [("pending",)]  # the survivor made it dead
-    assert database.stat().st_size < size  # only this connection has rolled back
+        assert (
+            con.execute("SELECT count(*) - 1 FROM ledger").fetchall()
+            == con.execute("SELECT last FROM checkpoint").fetchall()
+        )
+    assert not journal.exists()  # only this connection has rolled back
 
 
 @pytest.mark.essential
@@ -242,7 +254,7 @@ def test_a_failure_is_reported_even_if_its_database_cannot_be_kept(tmp_path):
 def test_a_solution_may_import_a_module_next_to_it(tmp_path):
     (tmp_path / "my_queue.py").write_text((ROOT / "worker.py").read_text())
     (tmp_path / "mine.py").write_text("from my_queue import *")
-    assert run_chaos("--worker", tmp_path / "mine.py", "-k", "hot journal").returncode == 0
+    assert run_chaos("--worker", tmp_path / "mine.py", "-k", "after sending").returncode == 0
 
 
 def test_a_call_that_hangs_fails(tmp_path, monkeypatch):
