@@ -16,15 +16,12 @@ from model.comparison import Model
 from model.operations import Operation
 from model.transitions import Transition
 from stateful_tests.cases.prefixes import prefixes
-from stateful_tests.cases.scenarios import BUSY_HISTORY, Scenario, plain_calls
-
-COPIES = 1001
-"""Of each row that a call changes. A program that commits in batches is likely to have at most 1,000 rows in each."""
+from stateful_tests.cases.scenarios import BUSY_HISTORY, COPIES, Scenario, plain_calls
 
 
-def transition_of(step: Transition) -> Hashable:
-    moves = frozenset(step.jobs.moves())
-    return step.call.operation, moves, step.changes_state, type(step.result), bool(step.result)
+def _outcome(step: Transition) -> Hashable:
+    """A query has no transitions, so its results stand for them. Otherwise, few races would change what it reads."""
+    return step.kind, repr(step.result) if step.operation.is_query else None
 
 
 @cache
@@ -34,7 +31,7 @@ def each_transition(target: type[Target], operation: str) -> list[Scenario]:
     for steps in candidates(target):
         for step in steps:
             if step.call.operation == operation:
-                first.setdefault(transition_of(step), step)
+                first.setdefault(step.kind, step)
     scenarios = [Scenario(step.before, step.call) for step in first.values()]
     return [*scenarios, *_with_many_rows(list(first.values()))]
 
@@ -52,10 +49,11 @@ def each_pair(target: type[Target]) -> list[tuple[Transition, Transition]]:
     """
     first: dict[Hashable, tuple[Transition, Transition]] = {}
     for steps in candidates(target):
-        for step, rival in product(steps, [each for each in steps if each.changes_state]):
+        transactions = [step for step in steps if step.operation.is_transaction]
+        for step, rival in product(transactions, [each for each in transactions if each.changes_state]):
             step_second = Transition(History(rival.after), step.call)
             rival_second = Transition(History(step.after), rival.call)
-            first.setdefault(tuple(map(transition_of, (step, rival, step_second, rival_second))), (step, rival))
+            first.setdefault(tuple(map(_outcome, (step, rival, step_second, rival_second))), (step, rival))
     return list(first.values())
 
 
@@ -70,8 +68,8 @@ def candidates(target: type[Target]) -> list[list[Transition]]:
             model.run(call)
     if target is Worker:
         histories |= {history.state: history for history in (BUSY_HISTORY, _behind_an_expired_lease(BUSY_HISTORY))}
-    transactions = [operation for operation in target.operations if operation.is_transaction]
-    return [_distinct_steps(history, transactions) for history in histories.values()]
+    operations = [operation for operation in target.operations if operation.is_transaction or operation.hooks]
+    return [_distinct_steps(history, operations) for history in histories.values()]
 
 
 def _behind_an_expired_lease(history: History) -> History:
@@ -87,7 +85,7 @@ def _distinct_steps(history: History, operations: list[Operation]) -> list[Trans
     for operation in operations:
         for call in plain_calls(operation, history):
             step = Transition(history, call)
-            first.setdefault((transition_of(step), tuple(job.id for job in step.jobs.written)), step)
+            first.setdefault((_outcome(step), tuple(job.id for job in step.jobs.written)), step)
     return list(first.values())
 
 
@@ -100,7 +98,7 @@ def _with_many_rows(steps: list[Transition]) -> Iterator[Scenario]:
         alike = [step for step in steps if step.jobs.moves() and bool(step.call.hooks(step.before)) == has_hooks]
         if alike:
             scenario = _multiplied(max(alike, key=lambda step: len(set(step.jobs.moves()))))
-            if len(scenario.prediction.jobs.moves()) >= COPIES:
+            if scenario.has_many_rows:
                 yield scenario
 
 

@@ -79,4 +79,4 @@ def _transitions(target: type[Target], node: _Node) -> Iterator[Transition]:
         yield from steps
         with_hooks = [step for step in steps if operation.hooks_reached(step.before, step.after, step.result)]
         for step in with_hooks[:1]:
-            yield from (Transition(node.history, step.call.with_kill(hook)) for hook in operation.hooks)
+            yield from (Transition(node.history, step.call.with_kill(hook)) for hook in operation.prescribed_hooks)

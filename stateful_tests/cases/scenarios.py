@@ -19,6 +19,9 @@ from model.tables import State
 from model.transitions import Transition
 from model.worker import STATUSES
 
+COPIES = 1001
+"""Of each row that a call changes. A program that commits in batches is likely to have at most 1,000 rows in each."""
+
 _DUE = worker_model.Job(1, "a", 5, "pending", attempts=1, max_attempts=3, token=1, available_at=0, deadline=1000)
 BUSY_QUEUE = worker_model.State(
     (
@@ -48,8 +51,16 @@ class Scenario:
         return Transition(History(self.state), self.call)
 
     @cached_property
-    def hooks(self) -> Mapping[str, bool]:
+    def hooks(self) -> Mapping[str, int]:
         return self.call.hooks(self.state)
+
+    @property
+    def has_many_rows(self) -> bool:
+        return len(self.prediction.jobs.moves()) >= COPIES
+
+    def state_at(self, hook: str) -> State:
+        """Return what the call has committed when it first reaches a hook."""
+        return self.prediction.operation.state_at(hook, self.state, self.call.arguments)
 
 
 def chooser(draw: st.DrawFn) -> Choose:
@@ -57,29 +68,29 @@ def chooser(draw: st.DrawFn) -> Choose:
     return lambda options: options[draw(st.integers(0, len(options) - 1))]
 
 
-def times_around(now_ms: int) -> st.SearchStrategy[int]:
+def _times_around(now_ms: int) -> list[int]:
     """Times on both sides of every comparison with this one."""
-    return st.sampled_from([1, 0, -1, 2, 50, -50]).map(lambda offset: max(0, now_ms + offset))
+    return [max(0, now_ms + offset) for offset in (1, 0, -1, 2, 50, -50)]
 
 
-@st.composite
-def jobs(draw: st.DrawFn, seq: int, now_ms: int, statuses: Sequence[str]) -> worker_model.Job:
-    status = draw(st.sampled_from(statuses))
-    max_attempts = draw(st.sampled_from([2, 1, 16]))
-    attempts = draw(st.sampled_from([1, max_attempts, max_attempts - 1]))
+def _job(choose: Choose, seq: int, now_ms: int, statuses: Sequence[str]) -> worker_model.Job:
+    status = choose(statuses)
+    max_attempts = choose([2, 1, 16])
+    attempts = choose([1, max_attempts, max_attempts - 1])
+    times = _times_around(now_ms)
     job = worker_model.Job(
         seq=seq,
         id=JOB_IDS[seq - 1],
-        qty=draw(st.sampled_from([5, 1000])),
+        qty=choose([5, 1000]),
         status=status,
         attempts=attempts,
         max_attempts=max_attempts,
-        token=attempts + draw(st.sampled_from([0, 20])),  # it is ahead after a redrive
-        available_at=draw(times_around(now_ms) | st.just(0)),
-        deadline=draw(st.just(now_ms + 60_000) | times_around(now_ms)),
+        token=attempts + choose([0, 20]),  # it is ahead after a redrive
+        available_at=choose(choose([times, [0]])),
+        deadline=choose(choose([[now_ms + 60_000], times])),
     )
     if status == "leased":
-        lease_until = max(1, draw(times_around(now_ms)))
+        lease_until = max(1, choose(times))
         return job._replace(attempts=max(1, attempts), token=max(1, job.token), owner="v", lease_until=lease_until)
     return job._replace(
         reason={"pending": "retry" if attempts else None, "dead": "permanent", "done": None}.get(status)
@@ -89,12 +100,12 @@ def jobs(draw: st.DrawFn, seq: int, now_ms: int, statuses: Sequence[str]) -> wor
 @st.composite
 def queue_histories(draw: st.DrawFn, operation: Operation) -> History:
     """Draw some jobs, of which one has a status that the operation needs."""
-    now_ms = draw(st.sampled_from([100, 0, TIMES[-1] - 50]))
+    choose = chooser(draw)
+    now_ms = choose([100, 0, TIMES[-1] - 50])
     count = draw(st.integers(1, len(JOB_IDS)))
-    suitable = draw(st.integers(1, count))
-    statuses = {suitable: operation.needs or STATUSES}
-    rows = tuple(draw(jobs(seq, now_ms, statuses.get(seq, STATUSES))) for seq in range(1, count + 1))
-    audits = draw(st.sampled_from([(), (worker_model.Audit(1, rows[0].id, 1, 0, "before"),)]))
+    statuses = {draw(st.integers(1, count)): operation.needs or STATUSES}
+    rows = tuple(_job(choose, seq, now_ms, statuses.get(seq, STATUSES)) for seq in range(1, count + 1))
+    audits = choose([(), (worker_model.Audit(1, rows[0].id, 1, 0, "before"),)])
     # Each job may have had a lease before, whatever its status is now.
     earlier = (worker_model.Lease(job.id, job.qty, "v", max(1, job.token), max(1, job.attempts), 1) for job in rows)
     return History(worker_model.State(rows, audits), now_ms, tuple(earlier))

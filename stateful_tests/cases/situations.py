@@ -294,13 +294,13 @@ def _conditions(name: str) -> Situations:
 
 @cache
 def all_situations(target: type[Target]) -> list[str]:
-    """Return the names of the situations that must be reached. A kill at each hook is one, too."""
+    """Return the names of the situations that must be reached. A kill at each prescribed hook is one."""
     if unknown := SITUATIONS.keys() - OPERATIONS.keys():  # nothing would ever check those situations
         raise LookupError(f"SITUATIONS has {', '.join(sorted(unknown))}, but model/operations.py has no such operation")
     names = []
     for operation in target.operations:
         names += _conditions(operation.name)
-        names += [f"{operation.name}: SIGKILL at {hook}" for hook in operation.hooks]
+        names += [f"{operation.name}: SIGKILL at {hook}" for hook in operation.prescribed_hooks]
     return names
 
 

@@ -37,16 +37,16 @@ def can_be_killed(machine: Any) -> bool:
 
 @st.composite
 def killed_calls(draw: st.DrawFn) -> Call:
-    """Draw a call of any operation that has fault hooks, and the hook at which its process gets SIGKILL."""
+    """Draw a call of any operation that has prescribed hooks, and the hook at which its process gets SIGKILL."""
     machine = draw(st.runner())
     operation = draw(st.sampled_from(_killable_operations(machine)))
     call = Call.pick(operation, machine.model.history, chooser(draw))
-    return call.with_kill(draw(st.sampled_from(list(operation.hooks)))).as_it_happens(machine.model.rows)
+    return call.with_kill(draw(st.sampled_from(list(operation.prescribed_hooks)))).as_it_happens(machine.model.rows)
 
 
 def _killable_operations(machine: Any) -> list[Operation]:
     operations = machine.sqlite.target.operations
-    return [each for each in operations if each.hooks and each.is_worth_trying(machine.model.history)]
+    return [each for each in operations if each.prescribed_hooks and each.is_worth_trying(machine.model.history)]
 
 
 # Repetitions

@@ -10,16 +10,16 @@ from pathlib import Path
 from types import ModuleType
 from typing import Self
 
+from chaos.callbacks import with_callbacks
 from chaos.process import kill_at
+from chaos.servers import answers_to
 from chaos.targets import Fault, Target
 from model.calls import REOPEN, Call, RealCall, literal
 from model.comparison import Model, assert_same
 from model.operations import OPERATIONS
 from model.tables import State
 from stateful_tests.execution.call_log import CALL_LOG
-from stateful_tests.execution.callbacks import Returning
 from stateful_tests.execution.files import temporary_directory
-from stateful_tests.execution.network import answers_to
 
 MAX_ROWS_LOGGED = 6
 
@@ -80,6 +80,7 @@ class Database:
         assert_same(self.rows(), expected, "rows")
 
     def _perform(self, call: Call, fault: Fault | None) -> object:
+        hook = {"fault": fault} if fault is not None and OPERATIONS[call.operation].hooks else {}
         match call.operation, call.arguments:
             case _ if call.killed_at:
                 return self._kill(call.real(), call.killed_at)
@@ -90,19 +91,9 @@ class Database:
             case "receive", (sent,):
                 lines = sent.splitlines(keepends=True)
                 with CALL_LOG.summarizing(f"answers_to(client, path, {literal(lines)})") as line:
-                    return line.returning(answers_to(self.module, self.path, lines))
-        real = self._with_callbacks(call) if call.operation == "run_once" else call.real()
-        hook = {"fault": fault} if fault is not None and OPERATIONS[call.operation].hooks else {}
+                    return line.returning(answers_to(self.module, self.path, lines, **hook))
+        real = with_callbacks(call.real(), self.module)
         return getattr(self.module, real.function)(self.con, *real.arguments, **real.keywords, **hook)
-
-    def _with_callbacks(self, call: Call) -> RealCall:
-        """The model of ``run_once`` takes what the two callbacks return, and the program takes the callbacks."""
-        named = call.by_name()
-        errors = {"Retryable": self.module.Retryable, "Permanent": self.module.Permanent, "KeyError": KeyError}
-        clock = Returning(named.pop("claim_ms"), named.pop("finish_ms"))
-        response = named.pop("response")
-        send = Returning(errors.get(response, response))
-        return RealCall("run_once", named.pop("owner"), clock=clock, send=send, **named)
 
     def _connect(self) -> None:
         self.con = self.target.open(self.module, self.path)

@@ -4,7 +4,7 @@ import asyncio
 import selectors
 import socket
 from collections.abc import Awaitable, Callable
-from contextlib import closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -18,28 +18,6 @@ IDLE_S = 0.005  # data that was sent over the loopback interface has arrived by 
 BUFFER_BYTES = 1024  # so that a publisher which does not read soon blocks the client
 
 Publisher = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
-
-
-def answers_to(client: ModuleType, path: Path, lines: list[bytes]) -> bytes:
-    """Connect ``run_client`` to a publisher that sends these lines. Return everything that the publisher gets back."""
-
-    async def run() -> bytes:
-        received = asyncio.get_running_loop().create_future()
-
-        async def publish(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            # Closing with unread data resets the connection and can discard the ACKs, so send everything at once.
-            writer.write(b"".join(lines))
-            writer.write_eof()
-            with closing(writer):
-                received.set_result(await reader.read())
-
-        async with await asyncio.start_server(publish, "127.0.0.1", 0) as server:
-            host, port = server.sockets[0].getsockname()
-            with suppress(client.BadLine, client.Conflict, client.Gap):  # each shows as a missing ACK
-                await client.run_client(str(path), host, port, TIMEOUT_S)
-            return await asyncio.wait_for(received, TIMEOUT_S)
-
-    return asyncio.run(run())
 
 
 class _SkippingSelector(selectors.DefaultSelector):

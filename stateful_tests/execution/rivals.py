@@ -15,6 +15,7 @@ from model.comparison import different_rows
 from model.tables import State
 from stateful_tests.execution.call_log import CALL_LOG
 from stateful_tests.execution.database import Program, write_rows
+from stateful_tests.execution.sequences import check_calls
 
 
 class Outcome(NamedTuple):
@@ -42,8 +43,16 @@ class Race:
         while run := self._run(program, start):
             statement, outcome = run
             if outcome not in allowed:
+                self._check_without_a_race(program)
+                self._run(program, statement)  # for the call log
                 raise AssertionError(self._report(outcome, call_first=allowed[0], rival_first=allowed[-1]))
             start = statement + 1
+
+    def _check_without_a_race(self, program: Program) -> None:
+        """A call that is wrong even when it runs alone has no race condition, and gets the plainer report."""
+        start, _ = _predict_all(self.state, self.earlier)
+        for state in (start, _predict_all(start, self.rival)[0]):
+            check_calls(type(program.target), program.module, [self.call], state)
 
     def _in_order(self, position: int) -> Outcome:
         """Return the outcome if the call comes after this many calls of the rival."""

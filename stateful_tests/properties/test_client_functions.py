@@ -13,7 +13,7 @@ from model.calls import Call
 from model.comparison import assert_same
 from stateful_tests.cases.effort import examples
 from stateful_tests.execution.call_log import CALL_LOG
-from stateful_tests.execution.database import result_of
+from stateful_tests.execution.database import result_of, run_sql
 
 # parse_line
 
@@ -66,6 +66,13 @@ def test_replay_returns_the_events_after_the_cursor_unless_the_next_one_is_gone(
         assert client.replay(log, cursor, limit) == [(seq, delta) for seq, delta in log if seq > cursor][:limit]
 
 
+def test_replay_sees_a_log_that_has_been_changed_in_place(client):
+    log = [(seq, 1) for seq in range(10, 20)]
+    client.replay(log, 9, 1)
+    log[:] = [(seq, 5) for seq in range(10)]
+    assert client.replay(log=log, cursor=3, limit=1) == [(4, 5)]
+
+
 @pytest.mark.parametrize("seqs", [[], [0, 2], [0, 2, 1, 3], [0, 0, 1], range(129)], ids=str)
 def test_a_log_has_1_to_128_consecutive_events(client, seqs):
     with pytest.raises(Exception if seqs else ValueError):  # the exercise names the error only for an empty log
@@ -91,6 +98,21 @@ def test_a_new_store_is_the_file_at_the_path_and_has_no_implicit_transactions(cl
 def test_seq_is_the_key_of_the_ledger(client, path):
     with closing(client.open_store(str(path))) as con, pytest.raises(sqlite3.IntegrityError):
         con.execute("INSERT INTO ledger (seq, delta) VALUES (5, 1), (5, 2)")
+
+
+def test_a_ledger_without_its_checkpoint_is_kept(client, path):
+    run_sql(path, "CREATE TABLE ledger AS SELECT 0 AS seq, 7 AS delta")
+    with suppress(Exception):  # the exercise does not say whether such a file can be opened
+        client.open_store(str(path)).close()
+    with closing(sqlite3.connect(path)) as con:
+        assert con.execute("SELECT seq, delta FROM ledger").fetchall() == [(0, 7)]
+
+
+def test_the_parameters_have_the_names_of_the_exercise(client, path):
+    with closing(client.open_store(path=str(path))) as con:
+        assert client.parse_line(data=b"EVENT 0 7\n") == (0, 7)
+        assert client.consume_line(con=con, data=b"EVENT 0 7\n") == b"ACK 0\n"
+        assert client.apply_event(con=con, seq=1, delta=5, fault=None) is True
 
 
 def test_a_long_ledger_forgets_no_event(programs):

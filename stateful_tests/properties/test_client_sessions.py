@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from chaos.servers import answers_to
 from chaos.targets import Client
 from model import client as model
 from model.comparison import assert_same
@@ -54,7 +55,8 @@ def test_a_session_matches_the_model_however_the_bytes_arrive(programs, client, 
     with programs["client"].database(model.State()) as database:
         session = run_session(client, database.path, sending(pieces, received), fault=hooks.append)
         assert (session.result, received) == ((1, 5), expected)
-        assert hooks == list(OPERATIONS["apply_event"].hooks) * 2
+        expected_hooks = list(OPERATIONS["apply_event"].prescribed_hooks)
+        assert [hook for hook in hooks if hook in expected_hooks] == expected_hooks * 2
         database.check_rows(after)
 
 
@@ -86,6 +88,28 @@ def test_each_ack_follows_its_commit_and_the_timeout_limits_each_wait_alone(clie
 
     assert run_session(client, path, publish).result == (2, 3)
     assert seen == [(b"ACK 0\n", 0), (b"ACK 1\n", 1), (b"ACK 2\n", 2)]
+
+
+def test_the_timeout_does_not_count_the_time_in_the_database(client, path):
+    def take_long(_hook):
+        asyncio.get_running_loop().selector.skipped_s += 2 * TIMEOUT_S
+
+    assert run_session(client, path, sending([TWO_EVENTS], bytearray()), fault=take_long).result == (1, 5)
+
+
+def test_an_event_whose_hook_raises_is_not_acknowledged(client, path):
+    def fault(hook):
+        if hook == "after-total":
+            raise KeyError(hook)
+
+    received = bytearray()
+    check_ended(run_session(client, path, sending([TWO_EVENTS], received), fault=fault), path)
+    assert received == b"RESUME -1\n"
+
+
+def test_a_session_lasts_until_the_publisher_ends_it(client, path):
+    lines = [b"EVENT 0 7\n"] * 10_500 + [b"EVENT 1 5\n"]
+    assert answers_to(client, path, lines).endswith(b"ACK 0\nACK 1\n")
 
 
 async def fall_silent(_reader, writer):

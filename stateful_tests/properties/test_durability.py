@@ -1,8 +1,9 @@
 """What the two shipped programs confirm survives a power loss, even if the process that committed it has died.
 
-SQLite commits by deleting its journal, and does not wait for the deletion to reach the disk. Until somebody syncs the
-directory, a power loss can bring the journal back, and the next connection then rolls the transaction back. These tests
-put the journal back in just that case. The engine's ``power_cut`` tries many more states of the disk, but no retry.
+In the journal mode DELETE, SQLite commits by deleting its journal, and does not wait for the deletion to reach the
+disk. Until somebody syncs the directory, a power loss can bring the journal back, and the next connection then rolls
+the transaction back. These tests put the journal back in just that case. The engine's ``power_cut`` tries many more
+states of the disk, in any journal mode, but no retry.
 """
 
 import os
@@ -13,18 +14,15 @@ from unittest import mock
 
 import pytest
 
-from chaos.targets import Client, Worker
+from chaos.callbacks import Cancelled
+from chaos.servers import answers_to
+from chaos.targets import Worker, select
 from model.calls import Call, predict
 from model.comparison import assert_same
 from stateful_tests.cases.coverage import each_change
 from stateful_tests.execution.call_log import CALL_LOG
-from stateful_tests.execution.callbacks import Cancelled
 from stateful_tests.execution.database import write_rows
-from stateful_tests.execution.network import answers_to
 
-TRANSACTIONS = [
-    f"{target.name}.{each.name}" for target in (Worker, Client) for each in target.operations if each.is_transaction
-]
 ENQUEUE = Call("enqueue", "a", 5, 0, 20, 2)
 EVENT = Call("consume_line", b"EVENT 0 7\n")
 
@@ -77,7 +75,21 @@ def disk(path, monkeypatch):
 def shipped(programs, name):
     if not programs[name].target.is_shipped:
         pytest.skip("the exercise promises nothing about a power loss; the engine warns of one")
+    if pragma_of(programs[name], "journal_mode") != "delete":
+        pytest.skip("in this journal mode, SQLite itself waits until a commit is on the disk")
     return programs[name]
+
+
+def pragma_of(program, name):
+    with program.database(program.target.model.State()) as database:
+        return select(database.con, f"PRAGMA {name}")[0][0]
+
+
+@pytest.mark.should
+@pytest.mark.parametrize("name", ["worker", "client"])
+def test_the_journal_is_on_the_disk_and_each_commit_waits_for_it(programs, name):
+    assert pragma_of(programs[name], "journal_mode") in ("delete", "truncate", "persist", "wal")
+    assert pragma_of(programs[name], "synchronous") >= 2  # FULL
 
 
 def make(program, path, call):
@@ -91,11 +103,9 @@ def die_after_the_commit(program, disk, call):
         program.target.perform(program.module, con, call.real(), None)
 
 
-@pytest.mark.parametrize("operation", TRANSACTIONS)
 def test_a_change_survives_a_power_loss_once_the_call_has_returned(programs, disk, operation):
-    target_name, _, name = operation.partition(".")
-    program = shipped(programs, target_name)
-    for scenario in each_change(type(program.target), name):
+    program = shipped(programs, operation.program.target.name)
+    for scenario in each_change(type(program.target), operation.name):
         CALL_LOG.start_over()
         program.target.open(program.module, disk.path).close()
         write_rows(disk.path, scenario.state)

@@ -216,13 +216,21 @@ def test_the_order_of_the_keys_of_a_ticket_does_not_matter(programs, worker):
         assert worker.finish(database.con, dict(reversed(TICKET.items())), "ok", 10) == "done"
 
 
+@pytest.mark.parametrize("status", ["pending", "done", "dead"])
+def test_a_ticket_is_void_unless_its_job_is_leased_even_if_all_other_columns_match(programs, worker, status):
+    state = model.State((READY.jobs[0]._replace(status=status),))
+    with programs["worker"].database(state) as database:
+        assert worker.finish(database.con, TICKET, "ok", 10) is False
+        database.check_rows(state)
+
+
 def test_the_defaults_are_three_attempts_a_lease_of_one_second_and_no_delay(programs, worker):
     with programs["worker"].database(model.State()) as database:
         worker.enqueue(database.con, EVENT, 10, 60_000)
         worker.finish(database.con, worker.claim(database.con, "w", 10), "retry", 1009)
         (job,) = database.committed().jobs
         assert (job.max_attempts, job.status, job.available_at) == (3, "pending", 1009)
-        assert worker.claim(database.con, "w", 2000)["lease_until"] == 3000
+        assert worker.claim(database.con, "w", 2000, fault=None)["lease_until"] == 3000
 
 
 def test_the_errors_are_exceptions(worker):

@@ -1,4 +1,4 @@
-"""What a hook of ``worker.py`` may be and do, and what a call leaves behind if one of its statements fails."""
+"""What a hook of ``worker.py`` may do, and what a call leaves behind if one of its statements fails."""
 
 import sqlite3
 from contextlib import suppress
@@ -6,20 +6,20 @@ from functools import partial
 
 import pytest
 
+from chaos.callbacks import Cancelled
 from chaos.targets import Worker
 from model.calls import Call, predict
 from model.comparison import assert_same
 from model.operations import OPERATIONS, QUEUE
 from stateful_tests.cases.coverage import each_change
 from stateful_tests.cases.scenarios import BUSY_HISTORY, BUSY_QUEUE, typical_call
-from stateful_tests.execution.callbacks import Bare, Cancelled
 from stateful_tests.execution.database import Program, write_rows
-from stateful_tests.execution.failing_statements import failing_statement
+from stateful_tests.execution.statements import failing_statement
 
 CALLS = {operation.name: typical_call(operation, BUSY_HISTORY) for operation in QUEUE if operation.is_transaction}
 MAX_STATEMENTS = 100
 STATEMENTS_AT_EACH_END = 8  # enough for the BEGIN, the COMMIT and what surrounds them
-WITH_HOOKS = [operation.name for operation in QUEUE if operation.hooks]
+WITH_HOOKS = [operation.name for operation in QUEUE if "after-commit" in operation.prescribed_hooks]
 
 
 @pytest.fixture
@@ -34,14 +34,6 @@ def test_the_typical_call_changes_the_state(operation):
     assert after != BUSY_QUEUE, (
         f"{CALLS[operation]} changes nothing, so the tests here would miss its faults; extend BUSY_QUEUE"
     )
-
-
-@pytest.mark.should
-@pytest.mark.parametrize("operation", WITH_HOOKS)
-def test_any_callable_can_be_a_hook(database, operation):
-    fault = Bare()
-    database.run(CALLS[operation], fault)
-    assert fault.arguments == list(OPERATIONS[operation].hooks)
 
 
 @pytest.mark.parametrize("operation", WITH_HOOKS)
@@ -66,18 +58,6 @@ def test_the_result_stands_if_another_process_changes_the_job_right_after_the_co
 
     _, expected = predict(BUSY_QUEUE, CALLS[operation])
     assert_same(database.run(CALLS[operation], fault), expected, f"{operation}()")
-    database.check_rows(BUSY_QUEUE)
-
-
-@pytest.mark.should
-@pytest.mark.parametrize("operation", WITH_HOOKS)
-def test_an_error_propagates_even_if_the_transaction_has_already_ended(database, operation):
-    def fault(_hook):
-        database.con.rollback()  # as SQLite does by itself when the disk is full
-        raise OSError("the original error")
-
-    with pytest.raises(OSError, match="the original error"):
-        database.run(CALLS[operation], fault)
     database.check_rows(BUSY_QUEUE)
 
 

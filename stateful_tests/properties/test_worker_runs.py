@@ -9,14 +9,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from chaos.callbacks import Bare, Returning
 from model import worker as model
 from model.arguments import TIMES
-from model.comparison import assert_same
+from model.calls import Call
+from model.comparison import Model, assert_same
 from stateful_tests.cases.effort import examples
-from stateful_tests.execution.callbacks import Bare, Returning
+from stateful_tests.execution.locks import LOCKED, LOCKS, lock_on, unless_locked
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
 TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))
+ACCEPTED = True  # what send returns
 CLAIMED, _ = model.claim(TWO_JOBS, "w", 7, 1000)
 
 
@@ -38,10 +41,13 @@ def database(programs):
 
 
 def responding(worker, response):
-    """Return a ``send`` for a response of the model. Subclasses of the two errors count as those errors."""
+    """Return a ``send`` for a response of the model. Subclasses of the two errors count, whatever they hold."""
     if response is True:
         return Mock(return_value=True)
-    attributes = {"__bool__": lambda _self: False, "delay_ms": 1, "retry_after": 1}  # none of which matters
+    attributes = {
+        "__bool__": lambda _self: False,
+        **dict.fromkeys(("delay", "delay_ms", "retry_after", "retry_after_ms"), 1),
+    }
     subclass = type("Special", (getattr(worker, response),), attributes)
     return Mock(side_effect=subclass("the message"))
 
@@ -108,6 +114,7 @@ def test_send_may_change_its_argument_and_the_queue(worker, run, database):
     def send(event):
         events.append(event)
         event.clear()
+        event.update(id="other", token=8)
         with closing(worker.open_queue(str(database.path))) as other:
             worker.enqueue(other, {"id": f"new{len(events)}", "qty": 5}, 7, 100)
             if len(events) == 1:
@@ -197,38 +204,24 @@ def test_a_bool_is_no_second_reading(run, database):
     assert isinstance(error_of(lambda: run(database, Mock(side_effect=[0, True]), lambda _event: True)), ValueError)
 
 
-@pytest.mark.should
-@pytest.mark.parametrize("reading", [None, "8"])
-def test_a_second_reading_that_is_no_number_is_a_value_error(run, database, reading):
-    assert isinstance(error_of(lambda: run(database, Returning(7, reading), lambda _event: True)), ValueError)
-    database.check_rows(CLAIMED)
+@pytest.mark.parametrize("begin", LOCKS.values(), ids=LOCKS)
+def test_a_lock_during_the_finish_is_an_error_or_is_waited_out_and_nothing_is_sent_again(programs, worker, begin):
+    for statements in [None, *range(1, 20)]:
+        with programs["worker"].database(TWO_JOBS) as database, lock_on(database, begin) as lock:
+            send = Mock(side_effect=lambda _event, count=statements: lock.take(for_statements=count) or True)
+            result = unless_locked(partial(worker.run_once, database.con, "w", lambda: 7, send, 1))
+            send.assert_called_once()
+            if lock.is_held or result == LOCKED:
+                assert result == LOCKED
+                database.check_rows(CLAIMED)
+            else:
+                Model(TWO_JOBS).check(Call("run_once", "w", 7, ACCEPTED, 7, 1, 1000), result, database.rows())
 
 
-@pytest.mark.should
-@pytest.mark.parametrize("response", [None, OSError])
-def test_the_clock_is_not_read_again_if_the_outcome_is_unknown(run, database, response):
-    clock = Mock(return_value=7)
-    assert error_of(lambda: run(database, clock, Returning(response))) is not None
-    clock.assert_called_once_with()
-
-
-@pytest.mark.should
-def test_the_clock_is_not_read_again_if_there_is_no_job(run, database):
-    clock = Mock(return_value=JOB.deadline)
-    assert run(database, clock, Returning()) is None
-    clock.assert_called_once_with()
-
-
-def test_a_lock_that_stops_the_finish_is_an_error_and_keeps_the_lease(worker, database):
-    with closing(sqlite3.connect(database.path)) as other:
-
-        def send(_event):
-            other.execute("BEGIN IMMEDIATE")
-            return True
-
-        with pytest.raises(sqlite3.OperationalError):
-            worker.run_once(database.con, "w", lambda: 7, send, 1)
-    database.check_rows(CLAIMED)
+def test_an_error_of_the_first_reading_of_the_clock_propagates(worker, run, database):
+    for error in (worker.Retryable(), worker.Permanent()):
+        assert error_of(partial(run, database, Returning(error), Mock(return_value=True))) is error
+    database.check_rows(TWO_JOBS)
 
 
 def test_an_error_of_the_clock_propagates_and_keeps_the_lease(worker, run, database):

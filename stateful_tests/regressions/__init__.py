@@ -6,12 +6,12 @@ so the rest of the harness can change without breaking it.
 
 import sys
 
+from chaos.callbacks import Returning
+from chaos.servers import answers_to
 from chaos.targets import Client, Worker
 from model.calls import REOPEN, Call
 from model.comparison import assert_same
-from stateful_tests.execution.callbacks import Returning
 from stateful_tests.execution.database import run_sql, write_rows
-from stateful_tests.execution.network import answers_to
 from stateful_tests.execution.sequences import check_calls
 
 __all__ = ["REOPEN", "Call", "Client", "Worker", "check_calls"]

@@ -3,6 +3,7 @@
 import re
 import sys
 import textwrap
+from pathlib import Path
 
 from tests.harness.project import ROOT, add_rule, append, edit, run
 
@@ -46,7 +47,9 @@ def follow(heading: str, *, except_for: str = "") -> None:
 
 
 def add_the_rule_that_the_harness_prints() -> None:
-    output = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py", "-k", "has_a_rule").stdout
+    output = run(
+        sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_declarations.py", "-k", "has_a_rule"
+    ).stdout
     (rule,) = re.findall(r"such as:\n\n((?:    .*\n)+)", output)
     add_rule(textwrap.dedent(rule))
 
@@ -208,8 +211,6 @@ def purge(state):
 def remember_purged_tokens() -> None:
     """Fix ``purge`` with a further table, from which a job that is enqueued again takes its token."""
     table = '"CREATE TABLE purged (seq INTEGER PRIMARY KEY, id TEXT NOT NULL, token INTEGER NOT NULL)"'
-    edit("docs/contracts/worker.md", ")\n\nPROCESS =", f"    {table},\n)\n\nPROCESS =")
-
     edit("worker.py", "_TABLES: Final = {", f'_TABLES: Final = {{"purged": {table},')
     last_token = "SELECT coalesce(max(token), 0) FROM purged WHERE id = :id"  # noqa: S105 - no secret
     edit("worker.py", ":max_attempts, 0,", f":max_attempts, ({last_token}),")
@@ -225,13 +226,50 @@ def remember_purged_tokens() -> None:
     edit("model/operations.py", 'writes=("jobs",), hooks', 'writes=("jobs", "purged"), hooks')
 
 
+def add_hooks() -> None:
+    """Before a transaction, between statements, in rare branches, after a commit, and in a session."""
+    follow("A fault hook")
+    operations = "model/operations.py"
+    edit(
+        "worker.py",
+        "        row = _row(con, _FIRST_DUE",
+        '        _reach(fault, "after-sweep")\n        row = _row(con, _FIRST_DUE',
+    )
+    edit(
+        "worker.py", "    return _write(con, lease,", '    _reach(fault, "before-begin")\n    return _write(con, lease,'
+    )
+    edit(operations, '{"after-claim"', '{"before-begin": ROLLED_BACK, "after-sweep": ROLLED_BACK, "after-claim"')
+    edit(
+        "worker.py",
+        "        con.execute(_SETTLE,",
+        '        reason == "exhausted" and _reach(fault, "gives-up")\n        con.execute(_SETTLE,',
+    )
+    edit(
+        "worker.py",
+        "        if row is None:\n            return False",
+        '        if row is None:\n            _reach(fault, "stale")\n            return False',
+    )
+    edit(operations, '{"after-finish"', '{"stale": ROLLED_BACK, "gives-up": ROLLED_BACK, "after-finish"')
+    edit("worker.py", "second_ms, delay_ms)\n", 'second_ms, delay_ms, fault)\n    _reach(fault, "after-run")\n')
+    edit(operations, '"after-send": COMMITTED', '"after-send": COMMITTED, "after-run": ALL_COMMITTED')
+
+    edit(
+        "client.py",
+        '    con.execute("INSERT INTO ledger',
+        '    _reach(fault, "before-insert")\n    con.execute("INSERT INTO ledger',
+    )
+    edit(operations, "[arg.SEQ, arg.DELTA], hooks={", '[arg.SEQ, arg.DELTA], hooks={"before-insert": ROLLED_BACK, ')
+    answer = 'answer = consume_line(con, line, fault); _reach(fault, "before-ack"); await _send(writer, answer'
+    edit("client.py", "await _send(writer, consume_line(con, line, fault)", answer)
+    edit(operations, "        [arg.SENT],\n", '        [arg.SENT],\n        hooks={"before-ack": COMMITTED},\n')
+
+
 PRIORITY = "priority INTEGER NOT NULL DEFAULT 0"
 
 
 def add_priority() -> None:
-    """Among the jobs that are due, a claim takes the one with the highest priority. Existing files are forgotten."""
-    for file in ("worker.py", "docs/contracts/worker.md"):
-        edit(file, "reason TEXT)", f"reason TEXT, {PRIORITY})")
+    """Among the jobs that are due, a claim takes the one with the highest priority. No index has that order."""
+    edit("worker.py", "reason TEXT)", f"reason TEXT, {PRIORITY})")
 
     edit("worker.py", "max_attempts: int = 3)", "max_attempts: int = 3, priority: int = 0)")
     edit("worker.py", "_BOUNDS: Final = {", '_BOUNDS: Final = {"priority": (0, 9),')
@@ -254,17 +292,36 @@ def add_priority() -> None:
     edit(machine, "ttl_ms, max_attempts))", "ttl_ms, max_attempts, priority))")
 
 
-def migrate_to_priority() -> None:
-    code = f"""
-def _migrate(con):
-    def is_old():
-        return "priority" not in [column[1] for column in con.execute("PRAGMA table_info(jobs)").fetchall()]
+def index_by_priority() -> None:
+    """Give each priority buckets of its own, the highest first. A claim then sorts only the jobs of one bucket."""
+    edit("worker.py", '_BUCKET: Final = "seq >> 9"', '_BUCKET: Final = "((9 - priority) << 40) + (seq >> 9)"')
+    source = Path("worker.py").read_text()
+    old = source[source.index("seq >= coalesce(") : source.index("ORDER BY priority DESC, seq")]
+    edit("worker.py", old, "{_BUCKET} = (SELECT n FROM bucket {_WITH_DUE_JOB})\n")
 
-    if is_old():
+
+def migrate_to_priority() -> None:
+    migrate(
+        "priority",
+        f"""
         con.execute("BEGIN IMMEDIATE")
         if is_old():
             con.execute("ALTER TABLE jobs ADD COLUMN {PRIORITY}")
+            con.execute("DROP INDEX IF EXISTS jobs_by_due")
+            con.execute(_INDEXES[1])
         con.execute("COMMIT")
+        """,
+    )
+
+
+def migrate(column: str, steps: str, *, program: str = "worker", table: str = "jobs") -> None:
+    """Take these steps when a file is opened that lacks a column."""
+    code = f"""
+def _migrate(con):
+    def is_old():
+        return "{column}" not in [column[1] for column in con.execute("PRAGMA table_info({table})").fetchall()]
+
+    if is_old():{steps.rstrip()}
 """
-    append("worker.py", code)
-    edit("worker.py", "        _initialize(con)\n", "        _initialize(con)\n        _migrate(con)\n")
+    append(f"{program}.py", code)
+    edit(f"{program}.py", "        _initialize(con)\n", "        _initialize(con)\n        _migrate(con)\n")

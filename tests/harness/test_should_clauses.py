@@ -22,10 +22,8 @@ def exit_status(exercise, name, directory, *selection):
     [
         ("the lease is validated after BEGIN", "before_the_database_is_locked"),
         ("a hook that is falsy is not called", "any_callable_can_be_a_hook"),
-        ("only jobs is looked for", "a_missing_table"),
         ("an interrupt leaves the transaction open", "whichever_statement_fails"),
         ("run_file closes no connection on an interrupt", "whatever_send_raises"),
-        ("a run of nothing reads the clock again", "not_read_again"),
     ],
 )
 def test_a_marked_test_finds_the_mutant(tmp_path, name, test):

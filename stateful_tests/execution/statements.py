@@ -1,7 +1,7 @@
-"""Makes one SQL statement of a program raise an exception, also on a connection that the program opens itself."""
+"""Sees each SQL statement of a program, or makes one raise an exception, on the connections that it opens itself."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from types import ModuleType
@@ -10,6 +10,8 @@ from unittest import mock
 
 from chaos.targets import Target
 from stateful_tests.execution.call_log import CALL_LOG, shown
+
+CONNECT = sqlite3.connect
 
 
 @dataclass
@@ -34,7 +36,6 @@ class Trap:
 def failing_statement(target: Target, error: type[BaseException]) -> Iterator[tuple[ModuleType, Trap]]:
     """Yield the program, and a trap for its connections. One that it fails to close stays open until the block ends."""
     trap = Trap(error)
-    connect = sqlite3.connect
 
     class Trapped:
         def execute(self, sql: str, *parameters: Any) -> sqlite3.Cursor:
@@ -53,11 +54,33 @@ def failing_statement(target: Target, error: type[BaseException]) -> Iterator[tu
             return super().cursor(factory)
 
     def connect_with_trap(*arguments: Any, **keywords: Any) -> sqlite3.Connection:
-        con = connect(*arguments, **{"factory": Connection, **keywords})
+        con = CONNECT(*arguments, **{"factory": Connection, **keywords})
         cleanup.callback(con.close)
         return con
 
-    # The program is imported again, in case it says `from sqlite3 import connect`.
-    with ExitStack() as cleanup, mock.patch("sqlite3.connect", connect_with_trap):
-        CALL_LOG.start_over()
-        yield CALL_LOG.attach(target.load()), trap
+    with ExitStack() as cleanup:
+        yield _load_with(connect_with_trap, target, cleanup), trap
+
+
+@contextmanager
+def tracing(target: Target, before_statement: Callable[[str], object]) -> Iterator[ModuleType]:
+    """Yield the program. Its connections call a function before each statement; those of that function do not."""
+
+    def trace(sql: str) -> None:
+        with mock.patch("sqlite3.connect", CONNECT):
+            before_statement(sql)
+
+    def connect_and_trace(*arguments: Any, **keywords: Any) -> sqlite3.Connection:
+        con = CONNECT(*arguments, **keywords)
+        con.set_trace_callback(trace)
+        return con
+
+    with ExitStack() as cleanup:
+        yield _load_with(connect_and_trace, target, cleanup)
+
+
+def _load_with(connect: Callable[..., sqlite3.Connection], target: Target, cleanup: ExitStack) -> ModuleType:
+    """Import the program again, in case it says ``from sqlite3 import connect``."""
+    cleanup.enter_context(mock.patch("sqlite3.connect", connect))
+    CALL_LOG.start_over()
+    return CALL_LOG.attach(target.load())
