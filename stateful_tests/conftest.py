@@ -13,33 +13,23 @@ from stateful_tests.cases.effort import EFFORT
 from stateful_tests.execution.call_log import CALL_LOG, describe, shown
 from stateful_tests.execution.database import Program
 from stateful_tests.execution.files import temporary_directory
-from stateful_tests.execution.sequences import Violation
 from stateful_tests.execution.watchdog import WATCHDOG
-from stateful_tests.parts import EFFORT_OPTION, HANGS, WIDEN_OPTION, WRONG_MODEL
 from stateful_tests.reports.failures import report_on
-from stateful_tests.reports.omissions import Undeclared
+from stateful_tests.reports.text import escaped
+from stateful_tests.runner.options import add_test_options
+from stateful_tests.runner.order import rank_of
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    for name in (Worker.name, Client.name):
-        parser.addoption(f"--{name}", type=Path, metavar="PATH", help=f"run stateful_tests on this file, not {name}.py")
-    parser.addoption("--results", type=Path, metavar="DIR", help=f"for regression tests (default: {DEFAULT_RESULTS})")
-    parser.addoption("--widen", **WIDEN_OPTION)
-    parser.addoption("--effort", **EFFORT_OPTION)
+    add_test_options(parser.getgroup("stateful_tests").addoption)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    EFFORT.factor = config.getoption("effort", 1)
+    EFFORT.factor = config.getoption("effort", None) or 1
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Start the longest state machine first, so that the other tests run while it does."""
-
-    def length(item: pytest.Item) -> int:
-        test = getattr(item, "cls", None)
-        return test.sequences * test.steps if hasattr(test, "machine") else 0
-
-    items.sort(key=length, reverse=True)
+    items.sort(key=lambda item: rank_of(item.nodeid))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -55,12 +45,9 @@ def pytest_runtest_makereport(
             text = None
             report.sections.append(("cannot write a shorter report", describe(error)))
         if text and not item.config.getoption("fulltrace"):
-            report.longrepr = text
+            report.longrepr = escaped(text)
         if WATCHDOG.problem:
-            item.session.shouldfail = HANGS
-            report.user_properties.append(("reason_to_stop", HANGS))
-        elif isinstance(call.excinfo.value, Violation | Undeclared):
-            report.user_properties.append(("reason_to_stop", WRONG_MODEL))
+            item.session.shouldfail = "a call hangs, and would do so in many other tests"
     return report
 
 
@@ -105,4 +92,4 @@ def client(programs: dict[str, Program]) -> ModuleType:
 def path() -> Iterator[Path]:
     """A name for a database file, which does not exist yet."""
     with temporary_directory() as directory:
-        yield Path(directory, "data.db")
+        yield Path(directory, "My Data.db")

@@ -15,7 +15,7 @@ from stateful_tests.cases.situations import situations_of
 from stateful_tests.execution.database import Program
 from stateful_tests.execution.sequences import Counterexample, check_calls, shortest_failure
 from stateful_tests.execution.watchdog import Hang
-from stateful_tests.reports.omissions import check_functions, check_rules, check_situations
+from stateful_tests.reports.omissions import check_situations
 
 
 @dataclass
@@ -37,9 +37,8 @@ class Tally:
                 event(situation)
 
 
-@pytest.mark.machine
 class MachineTest:
-    """Runs a machine, and checks that it leaves out no function and no situation."""
+    """Runs a machine, and checks that it leaves out no situation."""
 
     machine: ClassVar[Any]
     """A ``RuleBasedStateMachine`` that takes the program, and has a ``model`` and an ``sqlite``."""
@@ -50,15 +49,6 @@ class MachineTest:
     """The most rules that it applies in one sequence."""
     checked_elsewhere: ClassVar[tuple[str, ...]]
     """The public functions that are no operations, and have tests of their own."""
-
-    def test_no_function_is_unchecked(self, programs: dict[str, Program]) -> None:
-        program = programs[self.target.name]
-        if not program.target.is_shipped:
-            pytest.skip("somebody else's solution may have public helpers")
-        check_functions(program, type(self))
-
-    def test_each_operation_has_a_rule(self) -> None:
-        check_rules(self.machine, self.target)
 
     def test_sequences(self, programs: dict[str, Program], request: pytest.FixtureRequest) -> None:
         program = programs[self.target.name]

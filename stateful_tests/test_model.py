@@ -1,5 +1,6 @@
 """The model check: within the bounds of ``model/checker.py``, no sequence of calls breaks a guarantee."""
 
+import faulthandler
 import gc
 
 import pytest
@@ -7,12 +8,13 @@ import pytest
 from chaos.targets import Client, Worker
 from model import checker
 from stateful_tests.execution.sequences import check_calls
-from stateful_tests.reports.omissions import Unchecked, check_arguments_matter, check_declarations
+from stateful_tests.reports.omissions import Unchecked
 
 SCOPES = {
     "worker-one-job": (Worker, checker.one_job),
-    "client": (Client, checker.events),  # xdist hands out two tests at a time, so this keeps the long ones apart
+    "worker-deliveries": (Worker, checker.deliveries),
     "worker-several-jobs": (Worker, checker.several_jobs),
+    "client": (Client, checker.events),
 }
 
 
@@ -24,12 +26,10 @@ def _without_the_garbage_collector():
     gc.enable()
 
 
-@pytest.mark.model_check
 @pytest.mark.parametrize(("target", "scope_for"), SCOPES.values(), ids=SCOPES)
 def test_guarantees(programs, request, target, scope_for):
-    if target is Worker:
-        check_declarations()
-    scope = scope_for(request.config.getoption("widen", 0))
+    faulthandler.cancel_dump_traceback_later()  # the limit for a hang; a search is as long as its bounds make it
+    scope = scope_for(request.config.getoption("widen", None) or 0)
     result = checker.check(scope)
     if result.counterexample:
         check_calls(target, programs[target.name].module, result.counterexample)
@@ -40,11 +40,10 @@ def test_guarantees(programs, request, target, scope_for):
     request.node.user_properties.append(("summary", summary))
 
 
-@pytest.mark.model_check
 @pytest.mark.parametrize("target", [Worker, Client], ids=lambda target: target.name)
 def test_each_operation_that_has_hooks_writes_within_the_bounds(target):
     """A purge of jobs that are a minute old would keep every guarantee in a search that ends after 4 ms."""
-    idle = {each.name for each in target.operations if each.hooks}
+    idle = {each.name for each in target.operations if each.prescribed_hooks}
     for scope in [scope_for() for each, scope_for in SCOPES.values() if each is target]:
         for *_, step in scope.search().paths(scope.max_calls):
             if step.changes_state:
@@ -56,8 +55,3 @@ def test_each_operation_that_has_hooks_writes_within_the_bounds(target):
         "check the model of the operation, and give its arguments a `few` small values in model/arguments.py",
         "the bounds of the search are in model/checker.py",
     )
-
-
-@pytest.mark.model_check
-def test_the_model_of_the_worker_heeds_each_argument():
-    check_arguments_matter()

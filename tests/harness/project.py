@@ -11,12 +11,13 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+STAND_IN = "import sys; print('engine:', *sys.argv[1:]); sys.exit({status})"
 Process = subprocess.CompletedProcess[str]
 
 
 def work_in_a_copy(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(directory)
-    _copy_directories(".ci", "chaos", "model", "stateful_tests")
+    _copy_directories("chaos", "docs/contracts", "model", "stateful_tests")
     for name in ("worker.py", "worker_postgres.py", "client.py", "conftest.py", "pyproject.toml"):
         shutil.copy(ROOT / name, directory)
     for file in directory.glob("stateful_tests/regressions/test_*.py"):
@@ -28,7 +29,7 @@ def work_in_a_copy(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def copy_the_engine(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the engine use the model and the contracts of the copy, which it reaches through symbolic links."""
-    _copy_directories("src", "docs/contracts")
+    _copy_directories("src")
     monkeypatch.setenv("PYTHONPATH", str(Path("src").resolve()))
 
 
@@ -65,8 +66,14 @@ def paste(output: str, label: str) -> Process:
 
 
 def gate(*arguments: str) -> Process:
-    return run(sys.executable, ".ci/gate.py", *arguments)
+    return run(sys.executable, "-m", "stateful_tests", *arguments)
 
 
-def harness(*arguments: str) -> Process:
-    return run(sys.executable, "-m", "stateful_tests", "--seed", "1", *arguments)
+def replace_engine(status: int = 0, program: str = STAND_IN) -> None:
+    """The engine takes long, so most tests replace it with a program that prints its arguments."""
+    command = '"-P", "-m", "fencepost", "gate"'
+    edit("stateful_tests/runner/engine.py", command, f'"-c", {program.format(status=status)!r}')
+
+
+def some_tests(*arguments: str) -> Process:
+    return run(sys.executable, "-m", "pytest", "-n0", "-x", "-q", *arguments)

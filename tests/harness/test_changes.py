@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness import changes
-from tests.harness.project import copy_the_engine, edit, gate, harness, paste, run, work_in_a_copy
+from tests.harness.project import copy_the_engine, edit, gate, paste, run, some_tests, work_in_a_copy
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -27,10 +27,6 @@ def whole_gate():
     return gate("--seed", "1", "--strict", "--effort", "0.1", "--worker", "worker.py")
 
 
-def some_tests(*arguments):
-    return run(sys.executable, "-m", "pytest", "-n0", "-x", "-q", *arguments)
-
-
 def functions_called(output):
     return re.findall(r"^    (\w+)\(con", output, re.MULTILINE)
 
@@ -41,10 +37,12 @@ def test_a_mistake_in_both_the_code_and_its_model_is_shown_kept_as_a_test_and_fi
     edit("model/worker.py", *MODEL_TRUSTS_THE_OWNER)
     red = whole_gate()
     assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
-    assert "error: release() breaks the guarantee that only the newest ticket of a job has any effect" in red.stdout
+    assert "release() breaks the guarantee that " in red.stdout
+
+    red = some_tests("stateful_tests/test_model.py")
+    assert "release() breaks the guarantee that only the newest ticket of a job has any effect" in red.stdout
     assert functions_called(red.stdout) == ["enqueue", "claim", "claim", "release"]
     assert "worker.py does the same" in red.stdout
-    assert not re.search(r"^(state machines|engine)", red.stdout, re.MULTILINE)
 
     paste(red.stdout, "keep as a regression test")
     assert run(sys.executable, "-m", "ruff", "check", "stateful_tests/regressions").returncode == 0
@@ -53,7 +51,6 @@ def test_a_mistake_in_both_the_code_and_its_model_is_shown_kept_as_a_test_and_fi
     assert "release() is True, expected False" in some_tests("stateful_tests/regressions").stdout
     edit("worker.py", *reversed(CODE_TRUSTS_THE_OWNER))
     assert some_tests("stateful_tests/regressions").returncode == 0
-    assert paste(red.stdout, "reproduce").returncode == 0
 
 
 def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_the_engine():
@@ -72,8 +69,8 @@ def test_operations_that_take_and_return_lists_of_tickets_are_checked():
     edit(
         "worker.py", "for held in batch if _row(con, _HELD, held))", "for held in batch if _row(con, _HELD, batch[0]))"
     )
-    red = whole_gate()
-    assert "error: finish_all() is " in red.stdout
+    red = some_tests("stateful_tests/test_worker.py")
+    assert "finish_all() is " in red.stdout
     paste(red.stdout, "keep as a regression test")
     assert some_tests("stateful_tests/regressions").returncode == 1
 
@@ -97,28 +94,50 @@ def test_the_engine_finds_a_race_in_a_new_operation():
 
 def test_a_purge_must_remember_the_tokens():
     changes.add_purge()
-    red = whole_gate()
-    assert "error: claim() breaks the guarantee that no token is issued twice" in red.stdout
+    red = some_tests("stateful_tests/test_model.py")
+    assert "claim() breaks the guarantee that no token is issued twice" in red.stdout
     assert functions_called(red.stdout) == ["enqueue", "claim", "finish", "purge", "enqueue", "claim"]
     changes.remember_purged_tokens()
     assert whole_gate().returncode == 0
 
 
-def test_a_new_column_must_be_added_to_existing_files_and_is_then_checked():
+def test_a_new_order_needs_a_migration_and_an_index_and_is_then_checked():
     changes.add_priority()
-    red = some_tests("stateful_tests/properties/test_worker_files.py")
+    red = some_tests("stateful_tests/test_chaos.py", "-k", "opening")
     assert "jobs has 12 columns, but the model has 13" in red.stdout
-    assert "open_queue must add anything else that it needs" in red.stdout
+    assert "open_queue must keep every row, and add what the file lacks" in red.stdout
     changes.migrate_to_priority()
+    assert "its filter and its order need an index" in some_tests("stateful_tests", "-k", "whole_queue").stdout
+    changes.index_by_priority()
     assert whole_gate().returncode == 0
-    edit("worker.py", "priority DESC", "priority")
+    edit("worker.py", "(9 - priority)", "priority")
     assert 'claim()["id"] is ' in some_tests("stateful_tests/test_worker.py").stdout
+
+
+def test_the_journal_mode_is_stated_only_in_the_program():
+    """Unlike other statements, the switch to WAL does not wait for a lock."""
+    switch = """\
+    for _ in range(1000):
+        with contextlib.suppress(sqlite3.OperationalError):
+            _row(con, "PRAGMA journal_mode = WAL")
+            break
+        __import__("time").sleep(0.005)
+    if _row(con, "PRAGMA journal_mode") != ("wal",):
+"""
+    for file in ("worker.py", "client.py"):
+        edit(file, '    if _row(con, "PRAGMA journal_mode = DELETE") != ("delete",):\n', switch)
+    assert gate("--seed", "1", "--effort", "0.1").returncode == 0
+
+
+def test_the_whole_gate_passes_with_hooks_anywhere():
+    changes.add_hooks()
+    assert gate("--seed", "1", "--effort", "0.1").returncode == 0
 
 
 # The changes that the manual describes
 
 
-@pytest.mark.parametrize("heading", ["A payload", "A longer deadline"])
+@pytest.mark.parametrize("heading", ["A payload", "A longer deadline", "A fault hook"])
 def test_the_whole_gate_passes_after_a_change_by_the_manual(heading):
     changes.follow(heading)
     assert whole_gate().returncode == 0
@@ -168,7 +187,7 @@ def test_a_design_mistake_in_a_payload_or_a_heartbeat_breaks_a_guarantee(old, ne
 
 
 def test_the_reproducers_of_a_contract_reach_their_bug():
-    changes.follow("A longer deadline", except_for="docs/contracts/worker.md")
+    changes.follow("A longer deadline")
     red = gate("worker.py", "-k", "ranges")
     assert red.returncode == 1
     assert "60001" in red.stdout
@@ -181,13 +200,12 @@ def test_the_reproducers_of_a_contract_reach_their_bug():
 def test_each_missing_line_of_an_operation_is_printed():
     changes.add_heartbeat("worker.py", "model/worker.py")
     changes.declare("Operation(worker.heartbeat, [arg.TICKET, arg.NOW, arg.LEASE], needs=('leased',))")
-    output = harness("--worker", "worker.py").stdout
-    assert "error: heartbeat does not declare who calls it, and what it may write" in output
-    assert "stopped: the model or its declaration is wrong" in output
+    output = gate("--worker", "worker.py").stdout
+    assert "heartbeat does not declare who calls it, and what it may write" in output
     lines = re.search(r"    caller=Caller.WORKER,.*\n    writes=\(\"lease_until\",\),\n", output)[0]
 
     edit("model/operations.py", "needs=('leased',)", f"needs=('leased',),\n{lines}")
-    output = some_tests("stateful_tests/test_worker.py", "-k", "has_a_rule").stdout
+    output = some_tests("stateful_tests/test_declarations.py").stdout
     rule = changes.blocks_in("docs/lease-queue.md", "Add an operation")["stateful_tests/test_worker.py"]
     assert "no rule calls heartbeat" in output
     assert textwrap.indent(rule, "    ") in output
@@ -202,4 +220,4 @@ def test_each_missing_line_of_an_operation_is_printed():
 )
 def test_a_parameter_that_a_file_leaves_out_is_named(file, message):
     changes.follow("A payload", except_for=file)
-    assert message in some_tests("stateful_tests", "-k", "has_a_rule or several").stdout
+    assert message in some_tests("stateful_tests/test_declarations.py", "-k", "not unchecked").stdout

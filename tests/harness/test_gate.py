@@ -15,7 +15,18 @@ import pytest
 
 from tests.gate.techniques.support import needs_strace
 from tests.harness.changes import HEARTBEAT_FILES, add_heartbeat
-from tests.harness.project import ROOT, add_rule, append, edit, gate, harness, paste, run, work_in_a_copy
+from tests.harness.project import (
+    ROOT,
+    add_rule,
+    append,
+    edit,
+    gate,
+    paste,
+    replace_engine,
+    run,
+    some_tests,
+    work_in_a_copy,
+)
 from tests.waiting import eventually
 
 LOST_PLACE = ("ORDER BY seq LIMIT", "ORDER BY attempts > 1, seq LIMIT")
@@ -40,8 +51,6 @@ BROKEN_HEARTBEATS = [
 """One extends an expired lease, one accepts a duration of 0, and one checks the ticket before it takes the lock."""
 NOT_NEEDED = ["fencepost", "_fencepost_pytest", "pytest_timeout", "black", "jinja2", "rich", "sqlglot", "time_machine"]
 
-# The engine takes minutes, so most tests replace it with this program.
-STAND_IN = "import sys; print('engine:', *sys.argv[1:]); print('::error::annotation'); sys.exit({status})"
 PROBE = """
 import os, pathlib, pytest
 from hypothesis import core
@@ -60,16 +69,16 @@ def _work_in_a_copy(tmp_path, monkeypatch):
     work_in_a_copy(tmp_path, monkeypatch)
 
 
-def replace_engine(status=0, program=STAND_IN):
-    edit(".ci/gate.py", '"-P", "-m", "fencepost", "gate"', f'"-c", {program.format(status=status)!r}')
-
-
 def replace_stateful_tests(source):
+    shutil.rmtree("stateful_tests/properties")
     for file in Path("stateful_tests").glob("test_*.py"):
         file.unlink()
-    tests = [f"@pytest.mark.{mark}\ndef test_{mark}(): pass" for mark in ("model_check", "machine")]
-    Path("stateful_tests/test_first.py").write_text("\n".join(["import pytest", *tests]))
+    Path("stateful_tests/test_declarations.py").write_text("def test_quickly(): pass")
     Path("stateful_tests/test_it.py").write_text(source)
+
+
+def engine_arguments(process):
+    return re.search(r"^engine:(.*)", process.stdout, re.MULTILINE)[1].split()
 
 
 def readme_lines():
@@ -88,9 +97,7 @@ def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     assert (red.returncode, lines[-1]) == (1, "verdict: invalid")
     assert len(lines) <= 60
     assert [line for line in readme_lines() if line not in lines] == []
-    verdict = json.loads(Path("fencepost-results/verdict.json").read_text())
-    assert (verdict["verdict"], verdict["seed"]) == ("valid", 1)  # only Hypothesis finds this bug, not the engine
-    assert "\nchaos           18 passed in " in red.stdout
+    assert 'claim()["id"] is "7"' in Path("fencepost-results/gate.log").read_text()
 
     again = paste(red.stdout, "reproduce")
     assert again.returncode == 1
@@ -101,7 +108,7 @@ def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     assert file.read_text() == (ROOT / file).read_text(), "the project ships this test"
     kept = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions"]
     assert run(*kept).returncode == 1
-    assert run(sys.executable, "-m", "ruff", "check", "stateful_tests").returncode == 0
+    assert run(sys.executable, "-m", "ruff", "check", "stateful_tests/regressions").returncode == 0
 
     shutil.move("worker.py", "broken.py")
     shutil.copy(ROOT / "worker.py", ".")
@@ -110,56 +117,84 @@ def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     replace_engine()
     green = gate("--seed", "1", "--worker", "worker.py")
     assert green.returncode == 0
-    assert green.stdout.splitlines()[1].startswith("regressions     1 passed in")
+    assert "worker.py: 107 situations, and " in green.stdout
+    assert "model/worker.py: 9,686 states" in green.stdout
 
 
-def test_a_new_seed_reaches_every_part_and_a_failed_experiment_can_be_repeated():
+def test_a_new_seed_reaches_each_process_and_the_engine():
     replace_engine()
     replace_stateful_tests(PROBE)
+    process = gate("-n", "2", "--results", "out")
+    seed = re.match(r"seed (\d+) ", process.stdout)[1]
+    assert process.returncode == 0
+    assert {file.name for file in Path().glob("seed *")} == {f"seed {seed} on gw0", f"seed {seed} on gw1"}
+    assert {f"--seed={seed}", "--results=out"} <= set(engine_arguments(process))
+
+
+def test_the_settings_of_the_project_apply_to_the_harness_too():
+    replace_engine()
+    replace_stateful_tests(PROBE)
+    edit("pyproject.toml", "[tool.fencepost]\n", '[tool.fencepost]\nseed = 77\nresults = "out"\n')
+    assert gate("-n1").returncode == 0
+    assert Path("seed 77 on gw0").exists()
+    assert Path("out/gate.log").exists()
+
+
+def test_a_failed_experiment_keeps_its_database_and_can_be_repeated():
+    Path("saved.py").write_text(Path("stateful_tests/test_chaos.py").read_text())
+    replace_stateful_tests(Path("saved.py").read_text())
     shutil.copy("client.py", "my client.py")
     edit("my client.py", *EARLY_COMMIT)
-    red = gate("--client", "my client.py", "-n", "2", "--results", "out")
-    seed = re.match(r"seed (\d+) ", red.stdout)[1]
+    red = gate("--client", "my client.py", "-n1", "--results", "out")
     assert red.returncode == 1
-    assert {file.name for file in Path().glob("seed *")} == {f"seed {seed} on gw0", f"seed {seed} on gw1"}
-    assert f"engine: --seed={seed} --client my client.py" in Path("out/gate.log").read_text()
-    assert "\n::error::annotation\n" in red.stdout
     assert Path(re.search(r"^database: (out/\S+\.db)", red.stdout, re.MULTILINE)[1]).exists()
-    again = paste(red.stdout, "reproduce").stdout
-    assert again.startswith(f"seed {seed}\n")
-    assert again.endswith("0 passed, 1 failed\n")
+    report = re.search(r"^rows.*?^database: .*?\n", red.stdout, re.MULTILINE | re.DOTALL)[0]
+    assert report in paste(red.stdout, "reproduce").stdout
 
 
 @pytest.mark.slow
-def test_x_stops_at_the_first_failure_and_a_kill_is_kept_as_a_test():
+def test_the_first_failure_stops_the_gate_and_a_kill_is_kept_as_a_test():
     replace_engine()
     edit("worker.py", *EARLY_AUDIT)
     earlier_verdict = Path("fencepost-results/verdict.json")
     earlier_verdict.parent.mkdir()
     earlier_verdict.write_text('{"verdict": "valid", "seed": 1}')
-    red = gate("-x", "--worker", "worker.py")
+    red = gate("-n1", "--worker", "worker.py")
     assert not earlier_verdict.exists()
     assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
     assert 'note="why")  # SIGKILL at after-audit\n' in red.stdout
-    assert not re.search(r"^(chaos|properties|engine|also failed)", red.stdout, re.MULTILINE)
+    assert "\n1 failed in " in red.stdout  # the state machine, before the model check
+    assert "engine:" not in red.stdout
 
     paste(red.stdout, "keep as a regression test")
-    assert "\nregressions     0 passed, 1 failed" in gate("-x").stdout
+    assert re.search(r"^reproduce: .* stateful_tests/regressions/", gate().stdout, re.MULTILINE)
     shutil.copy(ROOT / "worker.py", ".")
-    assert run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/regressions").returncode == 0
+    assert some_tests("stateful_tests/regressions").returncode == 0
+
+
+@pytest.mark.essential
+def test_a_verdict_that_is_not_fenceposts_is_left_alone():
+    Path("verdict.json").write_text("mine")
+    replace_stateful_tests("def test_it(): assert False")
+    process = gate("--results", ".")
+    assert (process.returncode, Path("verdict.json").read_text()) == (2, "mine")
+    assert "verdict.json is not a report of Fencepost" in process.stdout
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_an_operation_is_added_as_the_manual_says():
+    replace_engine()
     add_heartbeat("worker.py")
-    unchecked = harness("-x", "-n1", "--worker", "worker.py")
+    unchecked = gate("--worker", "worker.py")
     assert unchecked.returncode == 1
-    assert "error: nothing checks heartbeat of worker.py" in unchecked.stdout
+    assert "nothing checks heartbeat of worker.py" in unchecked.stdout
 
     add_heartbeat(*HEARTBEAT_FILES[1:])
-    assert harness("--strict", "--worker", "worker.py").returncode == 0
-    assert "worker: SIGKILL heartbeat at after-heartbeat: rolled back" in Path("fencepost-results/gate.log").read_text()
+    assert gate("--seed", "1", "--worker", "worker.py").returncode == 0
+    assert (
+        "SIGKILL heartbeat at after-heartbeat   rolled back" in run(sys.executable, "-m", "chaos", "-k", "beat").stdout
+    )
 
     correct = Path("worker.py").read_text()
     for old, new, message in BROKEN_HEARTBEATS:
@@ -178,8 +213,8 @@ def test_a_design_bug_is_reported_as_the_manual_shows():
     edit("model/worker.py", "ticket == ticket_of(job) and now_ms < ticket.", is_owner)
     edit("model/worker.py", "min(ticket.lease_until +", "min(job.lease_until +")
     edit("model/worker.py", "ticket_of(extended)", "ticket._replace(lease_until=extended.lease_until)")
-    output = harness("--worker", "worker.py").stdout
-    shown = re.search(r"```text\n(error: heartbeat.*?)```", (ROOT / "docs/lease-queue.md").read_text(), re.DOTALL)[1]
+    output = some_tests("stateful_tests/test_model.py").stdout
+    shown = re.search(r"```text\n(heartbeat.*?)```", (ROOT / "docs/lease-queue.md").read_text(), re.DOTALL)[1]
     assert [part for part in shown.split("...\n") if part not in output] == []
 
 
@@ -192,12 +227,11 @@ def test_an_operation_that_can_never_succeed_fails_with_a_message():
     )
     edit("model/worker.py", "now_ms < ticket.lease_until < job.deadline", "False")
     edit("worker.py", 'if row is None or ticket["lease_until"] >= row[1]:', "if True:")
-    assert "no call of heartbeat has changed the state" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
-    process = harness("-x", "--worker", "worker.py")
-    assert process.returncode == 1
-    assert "error: in the model check, no call of heartbeat changes a row" in process.stdout
+    assert "no call of heartbeat has reached the hook" in run(sys.executable, "-m", "chaos", "-k", "heartbeat").stdout
+    output = some_tests("stateful_tests/test_model.py", "-k", "within_the_bounds").stdout
+    assert "in the model check, no call of heartbeat changes a row" in output
     process = run(sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py")
-    assert "no sequence has reached heartbeat: up to the deadline; heartbeat: SIGKILL at " in process.stdout
+    assert "no sequence has reached heartbeat: up to the deadline; heartbeat: SIGKILL at after-commit" in process.stdout
 
 
 def test_a_situation_of_an_unknown_operation_is_an_error():
@@ -215,7 +249,7 @@ def test_an_operation_may_have_the_name_of_a_method_of_its_machine():
     append("client.py", 'def seq(con): return min(2, con.execute("SELECT count(*) FROM ledger").fetchone()[0])')
     command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py"]
     rule = '@rule()\ndef call_seq(self):\n    self.both(Call("seq"))'
-    assert textwrap.indent(rule, "    ") in run(*command).stdout
+    assert textwrap.indent(rule, "    ") in some_tests("stateful_tests/test_declarations.py", "-k", "a_rule").stdout
     add_rule(rule, "client")
     assert "seq() is 2, expected 3" in run(*command).stdout
 
@@ -224,19 +258,21 @@ def test_an_operation_may_have_the_name_of_a_method_of_its_machine():
 def test_a_public_helper_fails_only_in_the_projects_own_file():
     Path("client.py").write_text(Path("client.py").read_text() + "\n\ndef helper(): pass\n")
     shutil.copy("client.py", "mine.py")
-    command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_client.py", "-k", "unchecked"]
+    command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_declarations.py", "-k", "unchecked"]
     assert "nothing checks helper of client.py" in run(*command).stdout
     assert run(*command, "--client", "mine.py").returncode == 0
 
 
 @pytest.mark.slow
-def test_the_harness_needs_three_packages_and_shows_its_coverage(monkeypatch):
+def test_the_harness_runs_alone_with_three_packages_and_says_so(monkeypatch):
     """The other packages of this environment are hidden, Fencepost among them."""
     Path("hidden").mkdir()
     Path("hidden/sitecustomize.py").write_text(f"import sys; sys.modules.update(dict.fromkeys({NOT_NEEDED}))")
     monkeypatch.setenv("PYTHONPATH", str(Path("hidden").resolve()))
-    process = harness("--client", "client.py")
+    assert gate("check_mine.py").returncode == 2
+    process = gate("--client", "client.py")
     assert process.returncode == 0
+    assert "It has run alone, because the package fencepost is not installed\nnot checked: " in process.stdout
     assert re.search(r"model/client.py: \d+ states, [\d,]+ transitions \(calls <= 4, ledger <= 3\)\n", process.stdout)
     assert re.search(r"client.py: \d+ situations, and \d+ random sequences of [\d,]+ calls\n", process.stdout)
 
@@ -249,31 +285,39 @@ def test_the_statistics_of_hypothesis_show_the_situations():
     assert re.search(r"\d%, apply_event: a gap of one event\n", process.stdout)
 
 
-@pytest.mark.parametrize(("arguments", "has_note"), [("worker_postgres.py -x", True), ("worker.py", False)])
-def test_the_light_environment_names_the_full_one_for_other_files(monkeypatch, arguments, has_note):
-    replace_engine()
-    monkeypatch.setenv("TOX_ENV_NAME", "gate")
-    assert (f"run: tox run -e gate-full -- {arguments}\n" in gate(*arguments.split()).stdout) == has_note
+@pytest.mark.parametrize(
+    ("arguments", "reason", "is_strict"),
+    [
+        ("worker.py", "select files or checks", True),
+        ("-k kill", "select files or checks", True),
+        ("--worker=worker.py worker.py::kill[short]", "select files or checks", True),
+        ("--collect-only", "select files or checks", True),
+        ("worker.py check_mine.py", "select files or checks", False),
+        ("--worker=worker_postgres.py", "worker_postgres.py uses a database server", True),
+    ],
+)
+def test_some_arguments_run_only_the_engine(arguments, reason, is_strict):
+    replace_engine(status=2)
+    process = gate(*arguments.split(), "--hypothesis-seed=7")
+    assert process.returncode == 2
+    assert f"{reason}, so only the engine runs" in process.stdout.splitlines()[0]
+    assert engine_arguments(process) == ["--seed=7", *arguments.split(), *["--strict"] * is_strict]
 
 
 @pytest.mark.parametrize(
-    "arguments",
+    ("arguments", "message"),
     [
-        "worker.py",
-        "-k kill",
-        "--worker worker.py worker.py::kill[short]",
-        "--collect-only",
-        "--worker worker_postgres.py",
-        "--worker missing.py",
+        ("--worker missing.py", "missing.py is not a file"),
+        ("--worker pyproject.toml", "pyproject.toml"),
+        ("--effort 0", "expected a positive number"),
+        ("--acept", "--accept"),
     ],
 )
-def test_some_arguments_run_only_the_engine(arguments):
-    replace_engine(status=2)
-    process = gate(*arguments.split(), "--hypothesis-seed=7")
-    strict = "" if "missing" in arguments else " --strict"
-    note = "note: worker_postgres.py uses a database server, so only the engine checks it\n"
+def test_bad_input_is_refused_before_any_test_runs(arguments, message):
+    process = gate(*arguments.split())
     assert process.returncode == 2
-    assert process.stdout.startswith(f"{note if 'postgres' in arguments else ''}engine: --seed=7 {arguments}{strict}\n")
+    assert message in process.stdout
+    assert "repeats this run" not in process.stdout
 
 
 def test_widen_is_refused_if_only_the_engine_runs():
@@ -298,14 +342,12 @@ def test_a_kept_regression_test_runs_whatever_its_name():
     Path("stateful_tests/regressions/test_mine.py").write_text("def test_event_from_a_worker(client): assert 1 == 2")
     process = gate("--client", "client.py")
     assert process.returncode == 1
-    assert "--> regressions/test_mine.py::test_event_from_a_worker" in process.stdout
+    assert "regressions/test_mine.py::test_event_from_a_worker" in process.stdout
 
 
-@pytest.mark.parametrize(("of_engine", "of_gate"), [(0, 1), (1, 1), (2, 2)])
-def test_a_file_that_opens_no_database_is_one_failure(of_engine, of_gate):
-    replace_engine(of_engine)
+def test_a_file_that_opens_no_database_is_one_failure():
     process = gate("--worker", "client.py")
-    assert process.returncode == of_gate
+    assert process.returncode == 1
     assert process.stdout.count("has no attribute 'open_queue'") == 1
 
 
@@ -325,12 +367,11 @@ def test_a_should_clause_fails_the_shipped_files_and_a_strict_gate(arguments, st
 @needs_strace
 @pytest.mark.parametrize(
     ("arguments", "status"),
-    [("-x worker.py", 1), ("--worker mine.py", 0), ("--worker worker.py --client other.py", 1)],
+    [("-x worker.py", 1), ("--worker mine.py", 0), ("--worker mine.py --strict", 1)],
 )
 def test_a_commit_that_a_power_loss_undoes_is_only_a_warning_in_another_solution(arguments, status):
     edit("worker.py", *NO_SYNC)
     shutil.copy("worker.py", "mine.py")
-    shutil.copy("client.py", "other.py")
     process = gate(*arguments.split(), "-k", "power_cut", "--effort", "0.1")
     assert process.returncode == status
     assert "power loss" in process.stdout
@@ -338,60 +379,70 @@ def test_a_commit_that_a_power_loss_undoes_is_only_a_warning_in_another_solution
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("arguments", "for_the_engine", "sequences"),
+    ("file", "effort", "of_the_engine", "sequences", "left_out"),
     [
-        ("--client client.py --effort 0.5", "--strict --effort=0.1 --deselect=client.py::interleave[receive]", 15),
-        ("--client client.py --effort 5", "--strict --effort=1", 150),
-        ("--client mine.py --effort 2", "", 60),
+        ("client.py", 0.5, 0.1, 15, {"interleave", "clauses"}),
+        ("client.py", 5, 1, 150, {"clauses"}),
+        ("mine.py", 2, 2.0, 60, set()),
     ],
 )
-def test_the_effort_scales_both_the_harness_and_the_engine(arguments, for_the_engine, sequences):
+def test_the_effort_scales_both_the_harness_and_the_engine(file, effort, of_the_engine, sequences, left_out):
     replace_engine()
     shutil.copy("client.py", "mine.py")
-    replace_stateful_tests(
-        f"from stateful_tests.cases.effort import examples\ndef test_it(): assert examples(30).max_examples == {sequences}"
-    )
-    process = gate("--seed", "1", *arguments.split())
+    imports = "from stateful_tests.cases.effort import examples"
+    replace_stateful_tests(f"{imports}\ndef test_it(): assert examples(30).max_examples == {sequences}")
+    process = gate("--client", file, "--effort", str(effort))
     assert process.returncode == 0
-    assert f"engine: --seed=1 {arguments} {for_the_engine}".strip() in process.stdout.splitlines()
+    assert re.findall(r"--effort=(\S+)", process.stdout)[-1] == str(of_the_engine)
+    assert set(re.findall(r"--deselect=client.py::(\w+)", process.stdout)) == left_out
+
+
+@pytest.mark.slow
+def test_after_the_harness_the_engine_runs_only_the_clauses_that_the_harness_does_not_check():
+    replace_stateful_tests("def test_it(): pass")
+    edit("worker.py", 'if name in ("", ":memory:"):', "if False:")
+    edit("worker.py", '"ttl_ms": (1, 60_000)', '"ttl_ms": (1, 70_000)')
+    process = gate("--worker", "worker.py", "--effort", "0.01")
+    assert process.returncode == 1
+    failures = json.loads(Path("fencepost-results/verdict.json").read_text())["failures"]
+    assert [failure["test"] for failure in failures] == ["worker.py::clauses[no-memory]"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        ("import missing", "error: cannot be imported"),
-        ("", "error: no property has run"),
-        ("import os\ndef test_exit(): os._exit(0)", "error: a call hung or ended its process"),
-        ("import signal\ndef test_hang(): signal.pause()", "error: a call hung"),
-        (PROBE.replace("(8)", "(99)") + "    raise ValueError('a line\\n' * 99)", "  and 91 more"),
+        ("import missing", "No module named 'missing'"),
+        ("", "no tests ran"),
+        ("import os\ndef test_exit(): os._exit(0)", "crashed while running"),
+        ("import signal\ndef test_hang(): signal.pause()", "crashed while running"),
+        (PROBE.replace("(8)", "(99)") + "    raise ValueError", "stopping after 1 failures"),
     ],
     ids=["import", "no tests", "exit", "hang", "many"],
 )
-def test_however_the_tests_fail_the_gate_fails_briefly(source, message):
+def test_however_the_tests_fail_the_gate_fails(source, message):
     replace_engine()
     replace_stateful_tests(source)
-    edit("stateful_tests/parts.py", "HANG_TIMEOUT_S = 300", "HANG_TIMEOUT_S = 5")
+    edit("stateful_tests/runner/harness.py", "HANG_TIMEOUT_S = 600", "HANG_TIMEOUT_S = 5")
     process = gate("--client", "client.py")
     assert process.returncode == 1
     assert message in process.stdout
-    assert len(process.stdout.splitlines()) <= 60
+    assert process.stdout.endswith("verdict: invalid\n")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("part", ["stateful_tests", "engine"])
+@pytest.mark.parametrize("stop_signal", [signal.SIGINT, signal.SIGTERM], ids=lambda number: number.name)
 @pytest.mark.essential
-def test_ctrl_c_leaves_no_process_behind(part):
-    wait = "import pathlib, time; pathlib.Path('waiting').touch(); time.sleep(600)"
-    replace_engine(program=wait)
-    replace_stateful_tests(f"def test_it(): {'assert 1 == 2' if part == 'engine' else wait}")
-    command = [sys.executable, ".ci/gate.py", "--client", "client.py"]
+def test_an_interrupt_leaves_no_process_behind(stop_signal):
+    """A terminal sends its SIGINT to the whole group. A CI service may send SIGTERM only to the first process."""
+    replace_stateful_tests("import pathlib, time\ndef test_it(): pathlib.Path('waiting').touch(); time.sleep(600)")
+    command = [sys.executable, "-m", "stateful_tests", "--client", "client.py"]
     with psutil.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, process_group=0) as process:
         eventually(Path("waiting").exists)
         children = process.children(recursive=True)
-        os.killpg(process.pid, signal.SIGINT)  # to the whole group, as a terminal does
+        (os.killpg if stop_signal == signal.SIGINT else os.kill)(process.pid, stop_signal)
         output, errors = process.communicate()
     assert process.returncode == 130
     assert errors.endswith("interrupted\n")
-    assert ("error: assert 1 == 2" in output) == (part == "engine")
+    assert "verdict" not in output
     assert [child for child in children if child.is_running()] == []

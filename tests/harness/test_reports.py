@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.harness.project import edit, harness, paste, run, work_in_a_copy
+from tests.harness.project import edit, gate, paste, run, work_in_a_copy
 
 pytestmark = pytest.mark.slow
 
@@ -37,7 +37,7 @@ def report_of(keyword):
         pytest.param(
             AFTER_CLAIM,
             f'{AFTER_CLAIM}; _reach(fault, "log")',
-            "hooks_see and claim",
+            "reaches_its_hooks and claim",
             [
                 "claim() calls the hooks ['after-claim', 'log', 'after-commit'], ",
                 "expected ['after-claim', 'after-commit']",
@@ -97,12 +97,18 @@ def test_a_hang_in_a_sequence_is_reported_with_its_calls(code):
 
 def test_a_hang_stops_the_harness_and_can_be_kept_as_a_test():
     edit("client.py", '_reach(fault, "after-total")', HANGS["sleeping"])
-    process = harness("--client", "client.py", "--widen", "1")
+    process = gate("--client", "client.py", "-n1")
     assert process.returncode == 1
-    assert "(calls <= 5, ledger <= 4)" in process.stdout
     assert "keep as a regression test" in process.stdout
-    assert "stopped: a call hangs" in process.stdout
-    assert "\nchaos" not in process.stdout
+    assert "\n1 failed in " in process.stdout
+    assert "a call hangs" in run(sys.executable, "-m", "pytest", "-n0", "stateful_tests", "-k", "client").stdout
+
+
+def test_the_program_under_test_cannot_control_the_terminal():
+    edit("worker.py", AFTER_CLAIM, r'raise OSError("\x1b[2J")')
+    report = report_of("test_sequences and worker")
+    assert "\x1b" not in report
+    assert r"\x1b[2J" in report
 
 
 @pytest.mark.parametrize(

@@ -10,16 +10,13 @@ from fencepost.gate.exercises.contract_program import ContractProgram
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.violations.violation import Clause, Violation
+from fencepost.gate.violations.violation import Violation
 
 PROGRAMS = Stat("programs of the contract", plural="contract programs", singular="contract program")
 
 
 class Clauses(Technique):
-    """Runs each program once. The program's clause decides whether a violation is a failure or a warning.
-
-    Each program is one part, named after its clause. The programs are numbered if the clause has several.
-    """
+    """Runs each program once, as one part. Its clause decides whether a violation is a failure or a warning."""
 
     name = "clauses"
     summary = "Runs each program in the contract once. Violating a 'should' clause is only a warning."
@@ -27,11 +24,7 @@ class Clauses(Technique):
 
     def __init__(self, contract: Contract) -> None:
         self._contract = contract
-        self._programs: dict[str, tuple[Clause, str]] = {}
-        for clause in contract.clauses:
-            for number, program in enumerate(clause.programs, 1):
-                part = f"{clause.name}-{number}" if len(clause.programs) > 1 else clause.name
-                self._programs[part] = (clause, program)
+        self._programs = contract.programs
 
     def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the contract decides
         return list(self._programs)

@@ -40,6 +40,15 @@ class Contract:
     compiled_helpers: CodeType
     clauses: Sequence[Clause]
 
+    @property
+    def programs(self) -> dict[str, tuple[Clause, str]]:
+        """Each program, with its clause. It is named after that, and numbered if the clause has several."""
+        programs = {}
+        for clause in self.clauses:
+            for number, program in enumerate(clause.programs, 1):
+                programs[f"{clause.name}-{number}" if len(clause.programs) > 1 else clause.name] = (clause, program)
+        return programs
+
     def clauses_on(self, topic: str) -> list[Clause]:
         """Return the clauses that list this technique or operation after "Also checked by:"."""
         return [clause for clause in self.clauses if f"`{topic}`" in clause.source.partition(TOPICS_MARKER)[2]]
