@@ -10,7 +10,6 @@ The model check and the state machines check each guarantee after each call.
 
 import re
 from collections.abc import Callable, Iterator
-from itertools import combinations
 from typing import NamedTuple
 
 from . import client, results, worker
@@ -295,10 +294,12 @@ def _due_jobs_are_leased(step: Transition) -> Iterator[str]:
     for job_id in leased_ids(as_new, after):
         if job_id not in leased:
             yield f"does not lease {job_id!r}, which is due at {step.now_ms} ms, but would if the job were new"
-    for older, newer in combinations(as_new.jobs, 2):
-        is_alike = older._replace(seq=newer.seq, id=newer.id, deadline=newer.deadline) == newer
-        if is_alike and newer.id in leased and older.id not in leased and newer.id not in step.named_ids():
-            yield f"leases {newer.id!r}, although the older job {older.id!r} is due, too"
+    for position, newer in enumerate(as_new.jobs):
+        if newer.id in leased and newer.id not in step.named_ids():
+            for older in as_new.jobs[:position]:
+                is_alike = older._replace(seq=newer.seq, id=newer.id, deadline=newer.deadline) == newer
+                if is_alike and older.id not in leased:
+                    yield f"leases {newer.id!r}, although the older job {older.id!r} is due, too"
 
 
 def _would_take_over(step: Transition, job: Job) -> bool:
