@@ -11,23 +11,26 @@ from random import Random
 from chaos.process import Failure
 from chaos.runner import DEFAULT_RESULTS, DEFAULT_ROUNDS, Experiment, experiments_on, report, why_untestable
 from chaos.targets import selected_targets
+from chaos.terminal import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, refuse
 
 NAME_WIDTH = 38
-
-EXIT_PASSED = 0
-EXIT_FAILED = 1
-EXIT_BAD_INPUT = 2  # the same status as argparse
-EXIT_INTERRUPTED = 128 + signal.SIGINT  # as shells report it
 
 DESCRIPTION = """
 Kill real processes at every fault hook of worker.py and client.py, and compare the stored state with the reference
 model. By default, the project's own two files are tested. Exit status: 0 if all experiments pass, 1 if any fails, and
 2 for invalid input.
 """
+EPILOG = (
+    "`python -m chaos fleet` runs many processes under faults, and `python -m chaos judge` judges such a run again."
+)
 
 
-def main(argv: list[str] | None = None) -> int:
+def main(argv: list[str]) -> int:
     """Run the command, and return its exit status."""
+    if argv[:1] in (["fleet"], ["judge"]):
+        from chaos.fleet.command import fleet, judge_again  # noqa: PLC0415 - the other experiments do not need it
+
+        return fleet(argv[1:]) if argv[0] == "fleet" else judge_again(argv[1:])
     options = parse_options(argv)
     targets = selected_targets(options.worker, options.client)
     experiments = [each for target in targets for each in experiments_on(target, options.seed, options.rounds)]
@@ -52,9 +55,9 @@ def main(argv: list[str] | None = None) -> int:
     return EXIT_PASSED if all(outcomes) else EXIT_FAILED
 
 
-def parse_options(argv: list[str] | None) -> argparse.Namespace:
+def parse_options(argv: list[str]) -> argparse.Namespace:
     """Parse and validate the command line."""
-    parser = argparse.ArgumentParser(prog="python -m chaos", description=DESCRIPTION)
+    parser = argparse.ArgumentParser(prog="python -m chaos", description=DESCRIPTION, epilog=EPILOG)
     add = parser.add_argument
     add("--worker", type=Path, metavar="PATH", help="lease queue solution to test")
     add("--client", type=Path, metavar="PATH", help="event receiver solution to test")
@@ -90,12 +93,6 @@ def matching(experiments: list[Experiment], keywords: list[str]) -> list[Experim
     return [each for each in experiments if any(text.lower() in each.title.lower() for text in keywords)]
 
 
-def refuse(message: str) -> int:
-    """Report invalid input, and return the exit status for it."""
-    print(f"error: {message}", file=sys.stderr)
-    return EXIT_BAD_INPUT
-
-
 def run_and_print(experiment: Experiment, results: Path) -> bool:
     """Run an experiment, print its row, and return whether it passed."""
     try:
@@ -113,7 +110,7 @@ def run_and_print(experiment: Experiment, results: Path) -> bool:
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as on Ctrl-C
     try:
-        sys.exit(main())
+        sys.exit(main(sys.argv[1:]))
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         sys.exit(EXIT_INTERRUPTED)

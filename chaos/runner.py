@@ -15,6 +15,7 @@ from chaos.targets import Target, Worker
 from chaos.trial import DATABASE_NAME, database_files, new_trial
 
 DEFAULT_ROUNDS = 5
+SERVER_DRIVER = re.compile(rb"^(import|from) (psycopg2?|asyncpg|pg8000|redis)\b", re.MULTILINE)
 DEFAULT_RESULTS = Path("fencepost-results")
 
 
@@ -77,6 +78,9 @@ def experiments_on(target: Target, seed: int, rounds: int = DEFAULT_ROUNDS) -> I
 
 def why_untestable(target: Target) -> str | None:
     """Return an error message if a process cannot even import the file and open a database with it."""
+    if SERVER_DRIVER.search(target.file.read_bytes()):
+        command = shlex.join(["fencepost", "chaos", short_path(target.file)])
+        return f"{short_path(target.file)} uses a database server, but the harness needs SQLite; run `{command}`"
     try:
         with new_trial(target) as trial, trial.start_process():
             return None

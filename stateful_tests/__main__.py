@@ -6,8 +6,7 @@ import sys
 from argparse import Namespace
 from importlib.util import find_spec
 
-from chaos.__main__ import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, refuse
-from stateful_tests.reports.text import escaped
+from chaos.terminal import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_PASSED, escaped, refuse
 from stateful_tests.runner import harness
 from stateful_tests.runner.options import parse_options
 
@@ -24,12 +23,12 @@ def main(words: list[str]) -> int:
         engine = Engine(options)
         if reason := engine.why_alone():
             if options.widen:
-                return refuse(escaped(f"--widen is for the harness, which does not run: {reason}"))
+                return refuse(f"--widen is for the harness, which does not run: {reason}")
             print(escaped(f"note: {reason}, so only the engine runs"))
             engine.run(after_the_harness=False)
         engine.prepare_the_harness()
     except ConfigError as error:
-        return refuse(escaped(str(error)))
+        return refuse(str(error))
     if run_the_harness(options):
         engine.run(after_the_harness=True)
     engine.remove_the_old_verdict()
@@ -38,7 +37,7 @@ def main(words: list[str]) -> int:
 
 def run_without_the_engine(options: Namespace) -> int:
     if options.others:
-        return refuse(escaped(f"the harness does not know {options.others[0]}, and the engine is not installed"))
+        return refuse(f"the harness does not know {options.others[0]}, and the engine is not installed")
     if not run_the_harness(options):
         return EXIT_FAILED
     print("\nthe harness has passed. It has run alone, because the package fencepost is not installed")
@@ -66,4 +65,4 @@ if __name__ == "__main__":
         print("interrupted", file=sys.stderr)
         sys.exit(EXIT_INTERRUPTED)
     except OSError as error:
-        sys.exit(refuse(escaped(str(error))))
+        sys.exit(refuse(str(error)))

@@ -8,6 +8,7 @@ import pytest
 
 from chaos.runner import DEFAULT_RESULTS
 from chaos.targets import Client, Worker
+from chaos.terminal import escaped
 from stateful_tests import regressions  # noqa: F401 - for the imports of old kept tests, wherever those are
 from stateful_tests.cases.effort import EFFORT
 from stateful_tests.execution.call_log import CALL_LOG, describe, shown
@@ -15,7 +16,6 @@ from stateful_tests.execution.database import Program
 from stateful_tests.execution.files import temporary_directory
 from stateful_tests.execution.watchdog import WATCHDOG
 from stateful_tests.reports.failures import report_on
-from stateful_tests.reports.text import escaped
 from stateful_tests.runner.options import add_test_options
 from stateful_tests.runner.order import rank_of
 

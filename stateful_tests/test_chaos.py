@@ -5,8 +5,8 @@ import pytest
 from chaos.process import Failure
 from chaos.runner import DEFAULT_RESULTS, experiments_on, report
 from chaos.targets import Client, Worker
+from chaos.terminal import escaped
 from stateful_tests.cases.effort import EFFORT
-from stateful_tests.reports.text import escaped
 
 pytestmark = pytest.mark.slow  # `tox run` has an environment for them
 

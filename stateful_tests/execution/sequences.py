@@ -63,9 +63,9 @@ def shortest_failure(program: Program, calls: Sequence[Call]) -> Counterexample 
     Hypothesis shrinks whole rules, so it leaves all calls of a prefix or a repetition, even if few of them matter.
     Each step here leaves fewer kills, fewer calls, or fewer calls that are no transaction, so the search ends.
     """
-    failure = _failure_of(program, calls)
+    failure = failure_of(program, calls)
     while failure:
-        failures = (_failure_of(program, simpler) for simpler in _simplifications(program.target, failure.calls))
+        failures = (failure_of(program, simpler) for simpler in _simplifications(program.target, failure.calls))
         simpler_failure = next(filter(None, failures), None)
         if simpler_failure is None:
             break
@@ -90,7 +90,7 @@ def _simplifications(target: Target, calls: Sequence[Call]) -> Iterator[list[Cal
         model.run(call)
 
 
-def _failure_of(program: Program, calls: Sequence[Call]) -> Counterexample | None:
+def failure_of(program: Program, calls: Sequence[Call]) -> Counterexample | None:
     try:
         check_calls(type(program.target), program.module, calls)
     except Counterexample as counterexample:

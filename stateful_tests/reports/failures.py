@@ -23,13 +23,13 @@ def report_on(item: pytest.Function, raised: pytest.ExceptionInfo[BaseException]
     if isinstance(error, Hang) and isinstance(error.__cause__, Counterexample):
         error = error.__cause__
     if isinstance(error, Counterexample):
-        return f"{error}\n\n{_how_to_keep(error, results)}"
+        return f"{error}\n\n{how_to_keep(error, results)}"
     if isinstance(error, Unchecked):
         return str(error)
     return _report_on_property(item, raised) if CALL_LOG.lines() else None
 
 
-def _how_to_keep(failure: Counterexample, directory: Path) -> str:
+def how_to_keep(failure: Counterexample, directory: Path) -> str:
     try:
         file = write_regression_test(failure, directory)
     except Exception as error:  # noqa: BLE001 - whatever goes wrong here must not hide the failure

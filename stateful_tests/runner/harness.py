@@ -9,7 +9,7 @@ import pytest
 
 from chaos.runner import DEFAULT_RESULTS, python_command, short_path, why_untestable
 from chaos.targets import Client, Worker, selected_targets
-from stateful_tests.reports.text import escaped
+from chaos.terminal import escaped
 from stateful_tests.runner.options import as_words
 from stateful_tests.runner.order import rank_of
 

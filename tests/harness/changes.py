@@ -33,9 +33,9 @@ def add_heartbeat(*files: str) -> None:
             append(name, blocks[name])
 
 
-def follow(heading: str, *, except_for: str = "") -> None:
+def follow(heading: str, *, except_for: str = "", page: str = "docs/changing-the-queue.md") -> None:
     """Apply the diffs of a section of the manual."""
-    blocks = blocks_in("docs/changing-the-queue.md", heading)
+    blocks = blocks_in(page, heading)
     assert blocks
     blocks.pop(except_for, None)
     for name, diff in blocks.items():
