@@ -30,6 +30,7 @@ from chaos.trial import DATABASE_NAME
 
 STALL_S = 30
 """How long the backlog may stay as it is, once the faults have ended. Waiting for a busy machine does not count."""
+ERASE_LINE = "\r\x1b[K"
 PROGRESS_S = 10
 """Between two lines of progress, unless they go to a terminal."""
 
@@ -86,7 +87,8 @@ class Conductor:
                     final_audit(database, writer, plan.system.all_rows)
             finally:
                 has_ended.set()
-                print("\r\x1b[K" * sys.stdout.isatty(), end="", flush=True)
+                if sys.stdout.isatty():
+                    print(ERASE_LINE, end="", flush=True)
         judging.join()
         if self._errors:
             raise self._errors[0]
@@ -178,7 +180,7 @@ class Conductor:
         counts = f"{seen.calls:,} calls checked, {seen.delivered:,} {self.plan.system.items} delivered"
         line = f"{state}: {counts}, {seen.backlog[-1] if seen.backlog else 0} waiting, {len(seen.faults)} faults"
         if sys.stdout.isatty():
-            print(f"\r\x1b[K{line}", end="", flush=True)
+            print(f"{ERASE_LINE}{line}", end="", flush=True)
         elif self._elapsed_s >= self._progress_due_s:
             self._progress_due_s += PROGRESS_S
             print(line, flush=True)

@@ -59,7 +59,7 @@ def kill_in_recovery(fleet: Fleet, random: Random) -> Strike:
 def pause(fleet: Fleet, random: Random) -> Strike:
     """SIGSTOP for longer than a lease, at a random moment or before a statement."""
     name, point = random.choice([(name, each) for name, role in fleet.roles.items() for each in role.pauses])
-    if is_aimed := random.random() < 0.75:
+    if is_aimed := random.random() < 0.75:  # at a random moment, a member is usually idle
         _trap(fleet, name, point, signal.SIGSTOP)
     else:
         fleet.process(name).suspend()
@@ -76,12 +76,15 @@ def _trap(fleet: Fleet, name: str, point: str, number: int, fatal_statement: int
     if not fleet.trap_locks[name].acquire(blocking=False):
         raise Missed
     try:
-        slot.fatal_statement, slot.trap_signal, slot.trap = fatal_statement, number, point.encode()
+        slot.fatal_statement = fatal_statement
+        slot.trap_signal = number
+        slot.trap = point.encode()  # last, since the member may reach it at once
         give_up = time.monotonic() + MEAN_GAP_S / 2
         while slot.trap and time.monotonic() < give_up and not fleet.faults_end.is_set():
             fleet.sleep(POLL_S)
         if slot.trap:
-            slot.trap, slot.fatal_statement = b"", 0
+            slot.trap = b""
+            slot.fatal_statement = 0
             raise Missed
     finally:
         fleet.trap_locks[name].release()

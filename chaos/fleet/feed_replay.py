@@ -31,7 +31,8 @@ class FeedReplay:
 
     def step(self, world: Checkpoint, record: Record) -> Step[Checkpoint]:
         if record.function == "run_client":
-            return Step(world, None, [world.last, world.total], range(world.last - 3, world.last + 1))
+            latest_events = range(world.last - 3, world.last + 1)  # for the report; a session names no event
+            return Step(world, None, [world.last, world.total], latest_events)
         if record.function == "resume":
             # The receiver may have read the store long before the feed has accepted its connection.
             told = record.end and record.end["result"]

@@ -63,7 +63,7 @@ class QueueReplay:
         seqs = {job.id: job.seq for job in jobs}
         after = tuple(job._replace(seq=seqs.get(job.id, world.total + 1)) for job in transition.after.jobs)
         after = tuple(job for job in after if job != self._ended.get(job.id))  # or equal worlds would look different
-        total = world.total + transition.jobs.has_new_job
+        total = world.total + 1 if transition.jobs.has_new_job else world.total
         world = World(after, total, world.redrives + transition.after.redrives, tuple(sorted(tickets.items())))
         seen = record.end and record.end.get("result")
         items = [

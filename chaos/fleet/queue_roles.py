@@ -89,8 +89,10 @@ def _produce(prefix: str, gap_s: float, member: Member) -> None:
 
 def _offer(member: Member, con: sqlite3.Connection, job_id: str) -> None:
     random = member.random
-    qty = zlib.crc32(job_id.encode()) % 999 + 1 + (random.random() < 0.1)  # a conflict, if the job is known
-    ttl_ms = random.choices([60_000, LEASE_MS // 2], weights=[9, 1])[0]
+    qty = zlib.crc32(job_id.encode()) % 999 + 1  # the same in each process
+    if random.random() < 0.1:
+        qty += 1  # a conflict, if the job is known
+    ttl_ms = random.choices([60_000, LEASE_MS // 2], weights=[9, 1])[0]  # so some jobs miss their deadline
     member.log("offer", id=job_id)
     _make(member, con, Call("enqueue", job_id, qty, member.now_ms(), ttl_ms, random.choice([1, 3, 3, 3])))
 
@@ -188,7 +190,7 @@ class _Service(ThreadingTCPServer):
     """Applies each job once. As in the exercise, it knows a job by its id and its quantity."""
 
     daemon_threads = True
-    request_queue_size = 128
+    request_queue_size = 128  # room for a connection from each worker; the default is 5
     member: Member
 
     def __init__(self) -> None:
@@ -221,7 +223,7 @@ class _Handler(BaseHTTPRequestHandler):
         member.rest(SERVICE_TIME_S)
         if member.shared.is_down:
             return
-        is_rejected = member.random.random() < 0.02
+        is_rejected = member.random.random() < 0.02  # so the operator has jobs to redrive even without faults
         if not is_rejected:
             self.server.apply(event.get("id"), event.get("qty"))
         time.sleep(member.shared.delay_s)
@@ -253,7 +255,8 @@ class _RecentRows:
         self._open = [seq for seq, _id, _qty, status, *_ in jobs if status in ("pending", "leased")]
         self._last_job = max([self._last_job, *(job[0] for job in jobs)])
         self._last_redrive = max([self._last_redrive, *(seq for seq, *_ in redrives)])
-        earlier, self._redrives = self._redrives, self._redrives + len(redrives)
+        earlier = self._redrives
+        self._redrives += len(redrives)
         return {"jobs": jobs, "redrives": redrives, "earlier_redrives": earlier}
 
 

@@ -92,7 +92,7 @@ class Fleet:
                 runner_end.recv()
                 yield
         finally:
-            wait([supervisor.sentinel], timeout=10)
+            wait([supervisor.sentinel], timeout=10)  # it needs milliseconds, unless somebody has stopped it
             with suppress(ProcessLookupError, PermissionError):  # in case somebody has killed the supervisor
                 os.killpg(self._group, signal.SIGKILL)
             supervisor.join()

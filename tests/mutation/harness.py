@@ -103,6 +103,7 @@ class Examiner:
             file = implementation.write_to(Path(directory))
             vars(session.config.option).update({implementation.exercise: file, "results": Path(directory)})
             if implementation.expectation is not Expectation.PASSES:
+                # Some tests apply only to the project's own file. The patch ends with this fork.
                 {"worker": Worker, "client": Client}[implementation.exercise].is_shipped = True
             for item, following in zip(items, [*items[1:], None], strict=True):
                 item.ihook.pytest_runtest_protocol(item=item, nextitem=following)
