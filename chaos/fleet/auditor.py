@@ -10,6 +10,7 @@ from typing import Any
 from chaos.fleet.history import HistoryWriter
 from chaos.fleet.member import Member, Phase
 from chaos.fleet.supervisor import Role
+from chaos.process import LOCKED
 
 INTERVAL_S = 0.5
 
@@ -27,7 +28,7 @@ def auditor(read: Read) -> Role:
                     con.execute("BEGIN IMMEDIATE")
                     member.log("audit", **read(con))
                 except sqlite3.Error as error:
-                    if "locked" not in str(error):
+                    if LOCKED not in str(error):
                         member.log("audit", damage=str(error))
 
     return Role(audit)

@@ -134,6 +134,7 @@ def _outcome(file: Path, judge: Judge[Any], extensions: Extensions) -> Outcome:
     if not judge.problem:
         missed = [name for name in start["named_faults"] if not judge.measurements.fault_counts[name]]
         outcome.gaps += [f"the fault {name}, which has never struck; run for longer" for name in missed]
+        outcome.gaps += [f"{name}(), of which no call has returned" for name in judge.functions_without_a_result()]
         if not judge.has_final_rows:
             outcome.gaps.append("the final rows, since the history ends early")
         if not judge.has_drained:

@@ -17,6 +17,7 @@ The time for a call depends on the backlog, but not on the length of the history
 """
 
 import signal
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field
 
@@ -25,6 +26,11 @@ from chaos.fleet.measurements import Measurements
 from chaos.fleet.system import Replay, Step, Unexplained, require_same
 from chaos.targets import Target
 from model.operations import OPERATIONS, ROLLED_BACK
+
+MANY_CALLS = 20
+"""The faults can make a few calls of one function fail in a row, but not this many without a single success."""
+TRACEBACK_LINES = 6
+"""Of a crash. That shows the last three frames, and the history has the rest."""
 
 
 @dataclass(frozen=True)
@@ -53,6 +59,8 @@ class Judge[World: Hashable]:
         self._before_last_writer: list[World] = []
         self._unexplained: dict[Record, tuple[Unexplained, Step[World]]] = {}
         self._finished: set[str] = set()
+        self._invocations: Counter[str] = Counter()
+        self._returned: set[str] = set()
 
     def read(self, events: Iterable[Event]) -> None:
         """Judge a history, up to its first problem."""
@@ -64,8 +72,17 @@ class Judge[World: Hashable]:
                 return
             self.measurements.note(event, self.replay.backlog(self._worlds[0]))
 
+    def functions_without_a_result(self) -> list[str]:
+        """Return those that were called often, and have never returned. A lock error is legal, but checks nothing."""
+        often = [name for name, count in self._invocations.items() if count >= MANY_CALLS]
+        return [name for name in often if name not in self._returned]
+
     def _judge(self, event: Event, record: Record | None) -> None:
         self.replay.note(event)
+        if record and event is record.invocation:
+            self._invocations[record.function] += 1
+            if record.has_returned:
+                self._returned.add(record.function)
         if record and not record.was_locked_out:
             self._follow(record, event)
         match event["kind"]:
@@ -73,7 +90,7 @@ class Judge[World: Hashable]:
                 self._audit(event)
             case "crash":
                 *frames, error = (line for line in event["traceback"].splitlines() if line.strip(" ~^"))
-                raise Unexplained("\n".join([f"{event['who']} has crashed: {error}", *frames[-6:]]))
+                raise Unexplained("\n".join([f"{event['who']} has crashed: {error}", *frames[-TRACEBACK_LINES:]]))
             case "finished":
                 self._finished.add(event["who"])
             case "exit" if event["status"] != -signal.SIGKILL and event["who"] not in self._finished:

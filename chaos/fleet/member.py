@@ -19,6 +19,7 @@ from typing import Any, ClassVar
 import psutil
 
 from chaos.fleet.history import HistoryWriter
+from chaos.process import LOCKED
 from chaos.targets import Target
 
 LEASE_MS = 1000
@@ -78,7 +79,8 @@ class Member:
         self._supervisor = os.getppid()
         self._function = ""
         self.slot = self.slots[self.name]
-        self._statements_left, self.slot.fatal_statement = self.slot.fatal_statement, 0
+        self._statements_left = self.slot.fatal_statement
+        self.slot.fatal_statement = 0  # it applies to this process, and not to the next
 
     @cached_property
     def program(self) -> ModuleType:
@@ -108,7 +110,7 @@ class Member:
         try:
             yield
         except sqlite3.OperationalError as error:
-            if "locked" not in str(error):
+            if LOCKED not in str(error):
                 raise
             self.log("locked")
 
@@ -129,7 +131,8 @@ class Member:
     def reach(self, point: str) -> None:
         """The ``fault`` argument of the program."""
         if self.slot.trap == point.encode():
-            number, self.slot.trap = self.slot.trap_signal, b""
+            number = self.slot.trap_signal  # read it first: once the trap is clear, a fault may set another
+            self.slot.trap = b""
             self._signal_itself(number, point)
 
     def _signal_itself(self, number: int, point: str) -> None:

@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from itertools import count
 
+from chaos.process import LOCKED
 from stateful_tests.execution.call_log import CALL_LOG
 from stateful_tests.execution.database import Database
 
-LOCKED = "database is locked"
 LOCKS = {"reader": "BEGIN", "writer": "BEGIN IMMEDIATE"}
 """A reader makes a COMMIT fail, and a writer a BEGIN. In WAL mode a reader blocks nothing, so both are writers."""
 
@@ -55,8 +55,10 @@ def lock_on(database: Database, begin: str) -> Iterator[Lock]:
 
 
 def unless_locked(call: Callable[[], object]) -> object:
-    """Return the result of a call, or ``LOCKED`` if SQLite has refused it."""
+    """Return the result of a call, or ``LOCKED`` if it has given up waiting for a lock."""
     try:
         return call()
-    except sqlite3.OperationalError:
+    except sqlite3.OperationalError as error:
+        if LOCKED not in str(error):
+            raise
         return LOCKED

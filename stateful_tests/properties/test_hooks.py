@@ -5,10 +5,10 @@ import sqlite3
 import pytest
 
 from chaos.callbacks import Bare, Cancelled
+from chaos.process import LOCKED
 from model.comparison import assert_same
 from model.operations import OPERATIONS, PRESCRIBED_HOOKS
 from stateful_tests.execution.call_log import CALL_LOG
-from stateful_tests.execution.locks import LOCKED
 from stateful_tests.execution.sequences import check_calls
 
 pytestmark = pytest.mark.slow

@@ -4,8 +4,9 @@ from functools import partial
 
 import pytest
 
+from chaos.process import LOCKED
 from model.comparison import assert_same
-from stateful_tests.execution.locks import LOCKED, LOCKS, lock_on, unless_locked
+from stateful_tests.execution.locks import LOCKS, lock_on, unless_locked
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("begin", LOCKS.values(), ids=LOCKS)]
 

@@ -10,12 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.callbacks import Bare, Returning
+from chaos.process import LOCKED
 from model import worker as model
 from model.arguments import TIMES
 from model.calls import Call
 from model.comparison import Model, assert_same
 from stateful_tests.cases.effort import examples
-from stateful_tests.execution.locks import LOCKED, LOCKS, lock_on, unless_locked
+from stateful_tests.execution.locks import LOCKS, lock_on, unless_locked
 
 JOB = model.Job(1, "a", 5, "pending", attempts=0, max_attempts=16, token=20, available_at=0, deadline=60_000)
 TWO_JOBS = model.State((JOB, JOB._replace(seq=2, id="b")))

@@ -117,6 +117,13 @@ def test_a_second_try_after_a_busy_commit_is_checked(program, again, message):
     check(f"test_locks and ends and {program}", message)
 
 
+def test_a_second_try_that_fails_for_a_reason_of_its_own_is_no_lock_error():
+    commit = 'con.execute("ROLLBACK" if con.total_changes == before else "COMMIT")'
+    lines = ["try:", f"    {commit}", "except sqlite3.OperationalError:", '    con.execute("BEGIN IMMEDIATE")']
+    edit("worker.py", commit, "\n        ".join(lines))
+    check("test_locks and ends and worker", "cannot start a transaction within a transaction")
+
+
 def test_a_run_that_starts_over_after_a_lock_sends_twice():
     finish = "status = finish(con, ticket, outcome, second_ms, delay_ms)"
     again = "return run_once(con, owner, clock, send, jitter, lease_ms)"

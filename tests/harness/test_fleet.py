@@ -104,6 +104,16 @@ def test_a_queue_that_does_not_drain_fails():
 
 
 @pytest.mark.slow
+def test_a_queue_whose_finish_never_returns_is_not_valid():
+    edit(
+        "worker.py", "    return _write(con, settle, fault)", '    raise sqlite3.OperationalError("database is locked")'
+    )
+    process = fleet("--minutes", "0.15", "--faults", "none")
+    assert process.returncode == 2
+    assert "not checked in worker.py: finish(), of which no call has returned" in process.stdout
+
+
+@pytest.mark.slow
 def test_a_worker_that_hangs_fails_even_if_the_others_drain_the_queue():
     edit("chaos/fleet/conductor.py", "STALL_S = 30", "STALL_S = 5")
     edit(

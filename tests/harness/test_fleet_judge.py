@@ -122,6 +122,12 @@ def test_a_history_of_the_queue(events, message):
     check(events, message)
 
 
+def test_a_function_that_only_ever_fails_with_a_lock_error_has_not_been_checked():
+    locked_out = by("v", CLAIM, LOCKED) * 20
+    assert judged(ENQUEUED + locked_out).functions_without_a_result() == ["claim"]
+    assert judged(CLAIMED + locked_out).functions_without_a_result() == []
+
+
 def test_each_call_is_held_to_the_guarantees(monkeypatch):
     monkeypatch.setitem(
         QUEUE_GUARANTEES, "nothing is leased", lambda step: ["leases"] * bool(list(step.written_leases()))
