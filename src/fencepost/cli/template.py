@@ -13,7 +13,8 @@ from typing import Self
 from fencepost.base.errors import ConfigError
 from fencepost.cli.options import TemplateOptions
 from fencepost.gate.target.source import PLACEHOLDER
-from fencepost.model.queues.roles import ROLES, Role
+from fencepost.model.queues.features import declared_roles
+from fencepost.model.queues.roles import Role
 
 WORKER_EXAMPLES = Path(__file__).with_name("worker_examples")
 """A worker for each of the best-known libraries, under the name of its package."""
@@ -144,7 +145,7 @@ def queue_template(subject: Subject) -> str:
         subject=f"the lease queue {subject}" if subject.module else "a lease queue",
         imports=f"from fencepost import QueueGuarantees\n{subject.import_line}".strip(),
         open=subject.open_function,
-        roles="\n\n\n".join(map(_role_section, ROLES.values())),
+        roles="\n\n\n".join(map(_role_section, declared_roles())),
         todo=PLACEHOLDER,
     )
 

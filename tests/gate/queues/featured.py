@@ -244,3 +244,79 @@ class DelaysInASecondStep(Featured):
         sql = "INSERT INTO jobs (name, due) VALUES (:name, :now)"
         job_id = self.run(sql, name=name).lastrowid
         self.run(f"UPDATE jobs SET due = due + {delay_s} WHERE id = {job_id}")
+
+
+# Further functions with a job
+
+
+def by_name(*names):
+    return "\n".join(f"def {name}(queue, job): return queue.{name}(job)" for name in names)
+
+
+class Changes(Featured):
+    waiting = "name = :name AND status = 'queued'"
+
+    def move(self, name, condition, changes):
+        return self.run(f"UPDATE jobs SET {changes} WHERE {condition}", name=name).rowcount
+
+    def run_now(self, name):
+        return self.move(name, self.waiting, "due = :now")
+
+    def postpone(self, name):
+        return self.move(name, self.waiting, "due = :now + 3600")
+
+    def pause(self, name):
+        return self.move(name, self.waiting, "status = 'paused'")
+
+    def resume(self, name):
+        return self.move(name, "name = :name AND status = 'paused'", "status = 'queued'")
+
+    def redrive(self, name):
+        return self.move(name, "name = :name AND status = 'dead'", "status = 'queued', attempts = 0")
+
+    def upsert(self, name):
+        is_missing = f"NOT EXISTS (SELECT 1 FROM jobs WHERE {self.waiting})"
+        self.run(f"INSERT INTO jobs (name, due) SELECT :name, :now WHERE {is_missing}", name=name)
+
+
+class RunsARunningJobNow(Changes):
+    def run_now(self, name):
+        return self.move(name, "name = :name AND status IN ('queued', 'running')", "status = 'queued', due = :now")
+
+    ack_if = "id = :id AND token = :token"
+
+
+class ReplacesOnlyNewJobs(Changes):
+    def replace(self, name):
+        with self.db:
+            self.run("BEGIN IMMEDIATE")
+            if self.run(f"SELECT 1 FROM jobs WHERE {self.waiting}", name=name).fetchall():
+                self.run(f"DELETE FROM jobs WHERE {self.waiting} AND attempts = 0", name=name)
+                self.put(name)
+
+
+class ReplacesInTwoSteps(Changes):
+    def replace(self, name):
+        if self.run(f"DELETE FROM jobs WHERE {self.waiting}", name=name).rowcount:
+            self.put(name)
+
+
+class ChecksThenRunsNow(Changes):
+    def run_now(self, name):
+        if self.run(f"SELECT 1 FROM jobs WHERE {self.waiting}", name=name).fetchall():
+            self.move(name, "name = :name", "status = 'queued', due = :now")
+
+
+# Jobs that keep others back
+
+
+class Serial(Featured):
+    is_free = "NOT EXISTS (SELECT 1 FROM jobs WHERE status = 'running')"
+    due = f"{Featured.due} AND {is_free}"
+
+
+class ChecksThenStarts(Serial):
+    due = Featured.due
+
+    def claim(self):
+        return super().claim() if self.run(f"SELECT {self.is_free}").fetchone()[0] else None

@@ -8,7 +8,7 @@ import pytest
 from fencepost.gate.results import Check, Reproduction, Status
 from fencepost.gate.runner import Runner
 from tests.gate.queues import featured
-from tests.gate.queues.featured import CANCEL, DELAYS, PRIORITIES, further, limits
+from tests.gate.queues.featured import CANCEL, DELAYS, PRIORITIES, by_name, further, limits
 from tests.gate.queues.leased import check_file
 from tests.gate.queues.support import QUICK, UNIQUE, USUAL, function_of, named, problems_of, python
 
@@ -38,6 +38,20 @@ def short_id(value):
         (featured.RetriesDeadLetters, further("reject"), ", reject() ends a job"),
         (featured.UniqueWhileWaiting, DELAYS, f", {UNIQUE} until the first starts"),
         (featured.UniqueForever, "", f", {UNIQUE}"),
+        (featured.Serial, "", ", jobs run one at a time and in order"),
+        (featured.Changes, f"{by_name('run_now')}\n{DELAYS}", ", run_now() keeps a waiting job"),
+        (featured.Changes, by_name("postpone"), ", postpone() keeps a waiting job"),
+        (featured.Changes, by_name("redrive"), ", redrive() keeps a waiting job"),
+        (
+            featured.Changes,
+            by_name("pause", "resume"),
+            ", pause() cancels a job, pause() refuses a running job, resume() keeps a waiting job",
+        ),
+        (
+            featured.Changes,
+            by_name("upsert"),
+            ", upsert() keeps a waiting job and repeats a running one and repeats a finished one",
+        ),
     ],
     ids=short_id,
 )
@@ -71,6 +85,13 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
         (featured.SweepClashesWithAnEqualJob, "", "", {("equal-jobs", "sweep")}),
         (featured.LimitCountsDeadJobs, "", limits(featured.LimitCountsDeadJobs), {("no-job-lost", "take")}),
         (featured.UrgentJobEndsOthers, "", PRIORITIES, {("no-job-lost", "put")}),
+        (featured.RunsARunningJobNow, "", by_name("run_now"), {("one-holder", "move"), ("holder-accepted", "move")}),
+        (
+            featured.ReplacesOnlyNewJobs,
+            "",
+            by_name("replace"),
+            {(name, "put") for name in ("one-holder", "ack-is-final", "stale-extend")},
+        ),
     ],
     ids=short_id,
 )
@@ -90,6 +111,9 @@ def test_a_mistake_breaks_its_guarantee_at_its_call(cls, options, extra, culprit
         (featured.ChecksThenCancels, CANCEL, Check("interleave", "cancel"), "cancel-is-final"),
         (featured.NackRevivesACancelledJobForAMoment, CANCEL, Check("kill", "nack"), "cancel-is-final"),
         (featured.ChecksThenPuts, "", Check("interleave", "put"), "equal-jobs"),
+        (featured.ReplacesInTwoSteps, by_name("replace"), Check("kill", "replace"), "no-job-lost"),
+        (featured.ChecksThenRunsNow, by_name("run_now"), Check("interleave", "run_now"), "one-holder"),
+        (featured.ChecksThenStarts, "", Check("interleave", "claim"), "one-at-a-time"),
         (featured.DelaysInASecondStep, DELAYS, Check("interleave", "put", value="delay_s=300"), "not-early"),
     ],
     ids=short_id,

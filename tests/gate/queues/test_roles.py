@@ -13,6 +13,7 @@ from fencepost import Call, QueueGuarantees
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.functions import function_of
 from fencepost.gate.target.roles import terms_of
+from fencepost.model.queues.features import roles_of
 from fencepost.model.queues.values import Value, Values
 
 REQUIRED = """
@@ -27,6 +28,10 @@ def module_at(path):
     module = ModuleType(path.stem)
     vars(module).update(runpy.run_path(str(path), run_name=path.stem))
     return module
+
+
+def delay_of(values, job):
+    return values.of(Call("put", (job,)))["delay_s"].delay_s
 
 
 @pytest.fixture
@@ -45,6 +50,7 @@ def load(tmp_path):
     [
         ("def fail(q, ticket, reason='x'): pass", [], ["fail"]),
         ("def cancel(q, job): pass", ["cancel"], []),
+        ("def run_now(q, job): pass", ["run_now"], []),
         ("def cancel(q, ticket): pass", [], ["cancel"]),
         ("def cancel(q, job_id): pass", [], []),
         ("def fail(q, ticket, reason): pass", [], []),
@@ -54,7 +60,7 @@ def load(tmp_path):
 )
 def test_the_second_parameter_makes_a_function_a_role(load, source, declared, further):
     _, terms = load(source)
-    assert list(terms.habits.roles) == ["put", "claim", "ack", *declared]
+    assert list(roles_of(terms.habits)) == ["put", "claim", "ack", *declared, *further]
     assert [role.name for role in terms.habits.further_roles] == further
 
 
@@ -90,7 +96,7 @@ def test_an_imported_function_is_a_role_like_any_other(load, statement, tmp_path
     (tmp_path / "roles.py").write_text(roles)
     monkeypatch.setitem(sys.modules, "roles", module_at(tmp_path / "roles.py"))
     _, terms = load(statement)
-    assert (terms.habits.roles[-1], [role.name for role in terms.habits.further_roles]) == ("cancel", ["release"])
+    assert list(roles_of(terms.habits))[-2:] == ["cancel", "release"]
 
 
 def test_a_call_gets_the_chosen_value_unless_its_job_is_plain(load):
@@ -101,12 +107,12 @@ def test_a_call_gets_the_chosen_value_unless_its_job_is_plain(load):
         chosen = {name: value.position for name, value in values.of(Call("put", (job,))).items()}
         return function_of(module, "put").completed(["handle", job], chosen)[2:]
 
-    assert (arguments("a"), values.delay_of("a")) == (["x", 300, 1], 300)
-    assert (arguments("c"), values.delay_of("c")) == (["x", 0, 1], 0)
+    assert (arguments("a"), delay_of(values, "a")) == (["x", 300, 1], 300)
+    assert (arguments("c"), delay_of(values, "c")) == (["x", 0, 1], 0)
 
 
 def test_a_single_delay_is_checked_too(load):
-    assert load("def put(queue, job, delay_s=5): pass")[1].values.delay_of("a") == 5
+    assert delay_of(load("def put(queue, job, delay_s=5): pass")[1].values, "a") == 5
     assert load("def put(queue, job, delay_s=None): pass")[1].values == Values()
 
 

@@ -12,6 +12,7 @@ from fencepost.base.text import counted
 from fencepost.model.base import Ticket
 from fencepost.model.conventions import Guarantee
 from fencepost.model.queues.calls import JOB_NAMES, Calls, claim, claimed_by, put, wait
+from fencepost.model.queues.features import features_of
 from fencepost.model.queues.guarantees import AS_STATED, NO_JOB_LOST
 from fencepost.model.queues.habits import UNLIMITED, Habits
 from fencepost.model.queues.roles import EXTEND, NACK, Role
@@ -42,7 +43,7 @@ class Discrepancy:
 
 
 def discrepancies(terms: Terms) -> list[Discrepancy]:
-    found = [*_of_life(terms), *_of_lease(terms), *_of_attempts(terms), *_of_delay(terms)]
+    found = [*_of_life(terms), *_of_lease(terms), *_of_attempts(terms), *_of_features(terms)]
     return [each for each in found if each.guarantee not in terms.options.waived]
 
 
@@ -96,9 +97,9 @@ def _of_attempts(terms: Terms) -> Iterator[Discrepancy]:
         yield Discrepancy(AS_STATED, text, _crashes(habits, stated) if terms.has_nack else None)
 
 
-def _of_delay(terms: Terms) -> Iterator[Discrepancy]:
-    if seconds := terms.habits.long_delay_s:
-        yield Discrepancy(AS_STATED, f"a job is handed out only after about {seconds:g} s")
+def _of_features(terms: Terms) -> Iterator[Discrepancy]:
+    for feature in features_of(terms.habits):
+        yield from (Discrepancy(AS_STATED, text) for text in feature.discrepancies())
 
 
 def _crashes(habits: Habits, stated: int) -> Demonstration | None:

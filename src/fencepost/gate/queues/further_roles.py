@@ -10,8 +10,9 @@ from functools import partial
 
 from fencepost.gate.queues.experiments import Experiment, Laboratory
 from fencepost.model.queues.calls import wait
+from fencepost.model.queues.features import roles_of
 from fencepost.model.queues.habits import UNLIMITED, Effect, FurtherRole
-from fencepost.model.queues.roles import ACK, NACK, ROLES, Role, roles_of
+from fencepost.model.queues.roles import ACK, NACK, ROLES, Role
 from fencepost.model.queues.terms import SURE_SHARE
 
 SHARES_LEFT = (1 / 3, 2 / 3)

@@ -10,13 +10,15 @@ from collections.abc import Iterator
 from fencepost.base.errors import ConfigError
 from fencepost.findings.traces import Access
 from fencepost.gate.diagnosis.impacts import impact_of
-from fencepost.gate.queues.experiments import JOB, Experiment, Laboratory
+from fencepost.gate.queues.experiments import JOB, Laboratory
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import Call, Raised
 from fencepost.model.history import Operation
 from fencepost.model.queues.calls import wait
+from fencepost.model.queues.features import feature_with, roles_of
+from fencepost.model.queues.features.base import Experiment, Feature
 from fencepost.model.queues.habits import Effect, IdleRole
-from fencepost.model.queues.roles import CANCEL, NACK, PUT, SWEEP, Role, roles_of
+from fencepost.model.queues.roles import NACK, SWEEP, Role
 
 
 def measure_idle_roles(lab: Laboratory) -> None:
@@ -25,8 +27,8 @@ def measure_idle_roles(lab: Laboratory) -> None:
 
 def _idle_roles(lab: Laboratory) -> Iterator[IdleRole]:
     for role in roles_of(lab.habits).values():
-        if role is CANCEL:
-            operation = _idle_cancel(lab)
+        if feature := feature_with(role.name, lab.habits):
+            operation = _idle_use_of_name(lab, role, feature)
         elif role is SWEEP:
             operation = _idle_sweep(lab)
         elif role is NACK or role.effect is Effect.KEEPS:
@@ -38,11 +40,12 @@ def _idle_roles(lab: Laboratory) -> Iterator[IdleRole]:
             yield IdleRole(role.name, f"changes nothing{error}")
 
 
-def _idle_cancel(lab: Laboratory) -> Operation | None:
-    """A queue may cancel only a job that waits, or only one that runs."""
-    if _without_change(lab.held(), CANCEL(JOB), lab):
-        return _without_change(lab.empty().follow([PUT(JOB)]), CANCEL(JOB), lab)
-    return None
+def _idle_use_of_name(lab: Laboratory, role: Role, feature: Feature) -> Operation | None:
+    operation = None
+    for experiment in feature.starts(lab):
+        if not (operation := _without_change(experiment, role(JOB), lab)):
+            break
+    return operation
 
 
 def _idle_sweep(lab: Laboratory) -> Operation | None:

@@ -120,6 +120,24 @@ EQUAL_JOBS = Guarantee(
     waiver='if a string must never be put twice, as when it is the id, write QueueGuarantees(waive="equal-jobs")',
     is_often_waived=True,
 )
+ONE_AT_A_TIME = Guarantee(
+    name="one-at-a-time",
+    sentence="a job that a held one keeps back does not start beside it",
+    breach="two jobs run at once, although the one otherwise keeps the other back",
+    remedy="check that no job of the group is running in the same atomic step that starts one",
+    untried=NOT_REACHED,
+    waiver=_by_design("one-at-a-time"),
+    is_often_waived=True,
+)
+IN_ORDER = Guarantee(
+    name="in-order",
+    sentence="jobs that run one at a time start in the order of their puts",
+    breach="a job starts before an earlier one, although the two otherwise run one at a time and in order",
+    remedy="let a claim take only the oldest job of a group, and find nothing if another claim has locked that one",
+    untried=NOT_REACHED,
+    waiver=_by_design("in-order"),
+    is_often_waived=True,
+)
 STALE_EXTEND = Guarantee(
     name="stale-extend",
     sentence="only the newest ticket of a job extends its lease",
@@ -175,6 +193,8 @@ GUARANTEES = (
     NOT_EARLY,
     CRASH_USES_ATTEMPT,
     AS_STATED,
+    ONE_AT_A_TIME,
+    IN_ORDER,
     EQUAL_JOBS,
     STALE_EXTEND,
     LEASE_ENDS,

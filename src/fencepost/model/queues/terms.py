@@ -41,11 +41,6 @@ class Terms:
     def life_s(self) -> float:
         return self.habits.life_s or self.options.expires_s or math.inf
 
-    def sure_delay_s(self, job: str) -> float:
-        """Return how long a new job is surely not due. A queue may round its times down to whole seconds."""
-        delay_s = self.values.delay_of(job)
-        return max(0, min(SURE_SHARE * delay_s, delay_s - 1))
-
     def short_wait(self, lease_s: float) -> Call:
         """Return a wait that a lease of this length outlasts once, but not twice."""
         return wait(rounded(SHORT_SHARE * (lease_s if lease_s < math.inf else ASSUMED_LEASE_S)))

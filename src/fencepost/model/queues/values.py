@@ -71,10 +71,3 @@ class Values:
         """Return the values of a call, by their parameters."""
         chosen = () if call == put(PLAIN_JOB) else self.chosen
         return {value.parameter: value for value in (*self.usual, *chosen) if value.function == call.function}
-
-    def delay_of(self, job: str) -> float:
-        return max((value.delay_s for value in self.of(put(job)).values()), default=0)
-
-    @property
-    def offers_a_delay(self) -> bool:
-        return any(value.delay_s for value in (*self.usual, *self.others))
