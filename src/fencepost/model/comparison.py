@@ -38,6 +38,15 @@ class AnyAnswer(Wildcard):
     """A result that a model tolerates, such as any exception. A report does not list it among the expected ones."""
 
 
+class Anything(AnyAnswer):
+    """Matches a result of any type."""
+
+    def __eq__(self, other: object) -> bool:
+        return True
+
+    __hash__ = Wildcard.__hash__
+
+
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class AnyScalar(Wildcard):
     """The wildcard for a ``Scalar``."""

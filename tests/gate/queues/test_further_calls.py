@@ -15,6 +15,8 @@ from tests.gate.queues.support import QUICK, UNIQUE, USUAL, function_of, named, 
 pytestmark = pytest.mark.integration
 slow = pytest.mark.slow
 
+SECOND_COPY = ("one-holder", "ack-is-final", "stale-extend")
+
 
 def short_id(value):
     """Return the name of a class, or those of the functions in some source code."""
@@ -90,7 +92,7 @@ def test_a_correct_queue_is_measured_and_passes(cls, extra, measured, tmp_path):
             featured.ReplacesOnlyNewJobs,
             "",
             by_name("replace"),
-            {(name, "put") for name in ("one-holder", "ack-is-final", "stale-extend")},
+            {(name, "put") for name in SECOND_COPY},
         ),
     ],
     ids=short_id,

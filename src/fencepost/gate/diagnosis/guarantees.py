@@ -19,16 +19,20 @@ def with_culprit(conclusion: Conclusion, evidence: TrialEvidence) -> Conclusion:
 
 def as_breach(diagnostic: Diagnostic, evidence: TrialEvidence, guarantee: Guarantee) -> Diagnostic:
     """Name the guarantee. If the diagnostic has found a specific cause, keep that as a note, along with its help."""
-    has_cause = not diagnostic.kind.is_general
+    has_cause = not diagnostic.kind.is_general and not (guarantee.is_stated and diagnostic.trigger is Trigger.NONE)
     notes = [f"the cause: {diagnostic.message}"] if has_cause else []
     notes += [*diagnostic.notes, *evidence.violation.notes]
     if guarantee.waiver and (diagnostic.trigger is Trigger.NONE or guarantee.is_often_waived):
         notes.append(guarantee.waiver)
+    circumstances = _circumstances(diagnostic, evidence)
+    message = circumstances + guarantee.breach
+    if guarantee.is_stated and circumstances:  # the user's own sentence comes first
+        message = f"{guarantee.breach}{';' if evidence.faulted else ''} {circumstances.rstrip(':, ')}"
     return replace(
         diagnostic,
         kind=Kind.BROKEN_GUARANTEE,
         guarantee=guarantee.name,
-        message=f"{guarantee.name}: {_circumstances(diagnostic, evidence)}{guarantee.breach}",
+        message=f"{guarantee.name}: {message}",
         notes=notes,
         help=diagnostic.help if has_cause or evidence.faulted else guarantee.remedy,
     )

@@ -30,13 +30,24 @@ READS_AFTER_COMMIT = Clause(
     sentence="A call should return its row as it has written it, not read it again after the commit.",
     source="The write is correct, so this does harm only if the caller takes the row for its own work.",
 )
+DIFFERS_BUT_IS_KEPT = Clause(
+    name="differs but is kept",
+    force=Force.ADVICE,
+    sentence="A result should be one that a sequential order gives. A @guarantee allows this one, so it only warns.",
+    source="Its call only reads, and no call has been lost. So it does harm only if that guarantee is too weak.",
+)
 
 _Alternative = tuple[object, tuple[Clause, ...]]
 """A result that an operation may be taken to have, and the advice that the real result then goes against."""
 
 
-def lenient_readings(model: Model, operations: Sequence[Operation], states: Collection[object]) -> list[Reading]:
-    """Return the readings of some overlapping operations that the model allows in one of these states."""
+def lenient_readings(
+    model: Model, operations: Sequence[Operation], states: Collection[object], approved: Collection[int] = ()
+) -> list[Reading]:
+    """Return the readings of some overlapping operations that the model allows in one of these states.
+
+    ``approved`` has the positions of those whose results a stated guarantee has found correct.
+    """
     if not isinstance(model, InferredModel | LockModel):
         return []
     calls = [TracedCall(operation, operation.client) for operation in operations]
@@ -45,6 +56,8 @@ def lenient_readings(model: Model, operations: Sequence[Operation], states: Coll
         rivals = [other for other in calls if other is not call and other.operation.call.function != WAIT]
         if rivals and not call.faults and (found := _alternatives(model, call, rivals)):
             alternatives[index] = [(call.operation.result, ()), *found]
+        elif index in approved and isinstance(model, InferredModel) and not model.is_writer(call.name):
+            alternatives[index] = [(call.operation.result, ()), (INDETERMINATE, (DIFFERS_BUT_IS_KEPT,))]
     if not alternatives:
         return []
 

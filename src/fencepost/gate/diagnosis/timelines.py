@@ -45,7 +45,9 @@ def timeline_of(
 ) -> list[Entry]:
     builder = _Builder(evidence, conclusion, locator)
     episodes = list(evidence.episodes)
-    recent = MAX_EPISODES_OF_QUEUE if evidence.violation.guarantee else MAX_EPISODES
+    recent = MAX_EPISODES
+    if guarantee := evidence.violation.guarantee:  # a stated one may depend on any call
+        recent = len(episodes) + 1 if guarantee.is_stated else MAX_EPISODES_OF_QUEUE
     if builder.shows_opening:
         episodes.insert(0, Episode([evidence.opening]))
 

@@ -62,15 +62,11 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     if target.is_inferred:
         if call.ticket is not None and returned:
             tickets[call.ticket] = returned
-        try:
-            result = normalize(returned)
-        except Exception as error:  # a generator runs only now
-            reason = f"returns an object that raises {type(error).__name__} when it is read; return plain data instead"
-            raise operation_error(target.function(call.function), reason) from error
-        check_result(target.function(call.function), result)
-        return result
+        return _plain_data(target, call, returned)
 
     match target.conventions.answer_of(call.function):
+        case Answer.PLAIN_DATA:
+            return _plain_data(target, call, returned)
         case Answer.NOTHING:
             return None
         case Answer.YES_OR_NO:
@@ -79,6 +75,16 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
             return _name_in(target, call, returned, tickets) if returned else None
         case Answer.AS_RETURNED:
             return _result_in(target, call, returned, tickets)
+
+
+def _plain_data(target: Target, call: Call, returned: object) -> object:
+    try:
+        result = normalize(returned)
+    except Exception as error:  # a generator runs only now
+        reason = f"returns an object that raises {type(error).__name__} when it is read; return plain data instead"
+        raise operation_error(target.function(call.function), reason) from error
+    check_result(target.function(call.function), result)
+    return result
 
 
 def _result_in(target: Target, call: Call, returned: object, tickets: Tickets) -> object:

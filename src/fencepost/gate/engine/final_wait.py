@@ -9,6 +9,7 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import TimelineStep, operations_in
 from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.monitor import Monitor
 from fencepost.model.queries import allowed_calls
 
 WAITS_FOR_LEFTOVERS = 10
@@ -25,6 +26,7 @@ class WaitCheckpoint:
     steps: Sequence[TimelineStep]
     history: Sequence[Operation]
     states: Collection[Any]
+    monitor: Monitor | None
 
     @property
     def may_have_leftovers(self) -> bool:

@@ -1,5 +1,6 @@
 """Makes the calls of a model on the target, and records their results."""
 
+import itertools
 from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
@@ -14,8 +15,19 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.base import RESTART, WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.storage.interception.failpoints import begin_call
+from fencepost.storage.interception.failpoints import begin_call, on_effect
 from fencepost.storage.interception.tracing import Recording
+
+STOPPED = "<stopped>"
+
+
+def stopped_at_effect(call: Call, count: int) -> Call:
+    """Return a step that makes a call, and ends it with an exception just before its effect after so many."""
+    return Call(STOPPED, (call, count))
+
+
+class _Stop(BaseException):
+    """It is no ``Exception``, so that the code does not go on to its next item."""
 
 
 class Invoker:
@@ -42,6 +54,8 @@ class Invoker:
 
     def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call. The calling thread must be that of the client."""
+        if call.function == STOPPED:
+            return self._call_until_effect(*call.arguments, client=client)
         heartbeat()
         runs_in_task = isinstance(call, CancelledCall)  # then the ``TaskRunner`` advances the clock
         if not (self._target.traits.has_plain_calls or runs_in_task):
@@ -59,6 +73,16 @@ class Invoker:
             result = self._clients.handles.call(call, client, self._call_log.tickets)
         self._clients.restarts.note_call()
         return Operation(call, result, client, trace=trace, seconds=max(0, round(self._clock.now() - started, 1)))
+
+    def _call_until_effect(self, call: Call, count: int, *, client: int) -> Operation:
+        points = itertools.count()  # one before and one after each effect
+
+        def stop(_text: str) -> None:
+            if next(points) >= 2 * count:
+                raise _Stop
+
+        with on_effect(stop):
+            return self.call_in_this_thread(call, client)
 
     def _wait(self, seconds: float) -> None:
         self._clock.advance(seconds)

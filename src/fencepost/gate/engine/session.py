@@ -16,6 +16,7 @@ from fencepost.gate.engine.fork import Fork
 from fencepost.gate.engine.handles import Handles, LocalHandles
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.loops import EventLoops
+from fencepost.gate.engine.monitoring import monitor_of
 from fencepost.gate.engine.observer import Observer
 from fencepost.gate.engine.restarts import Restarts
 from fencepost.gate.engine.reuse import HandleReuse
@@ -30,6 +31,7 @@ from fencepost.model.base import Call, Model
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
+from fencepost.model.monitor import Monitor
 from fencepost.schedules.actor import Backend
 
 
@@ -41,6 +43,7 @@ class StartingPoint:
     history: list[Operation]
     states: set[Any]
     """The states in which these operations can leave the model. Empty if one of their results is wrong."""
+    monitor: Monitor | None
 
 
 class Session:
@@ -74,6 +77,8 @@ class Session:
         """By the name of a guarantee: how many trials could have broken it, and have passed."""
         self.warning: Violation | None = None
         """The first violation that was probably harmless, so that its trial went on."""
+        self.breach: Violation | None = None
+        """The first breach of a stated guarantee after which its trial went on. It is reported if nothing else is."""
 
         loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False
@@ -153,7 +158,9 @@ class Session:
         start = self._starting_points.get(prefix)
         if start is None or start.model is not model:  # a check may replace the model, to excuse what it has found
             history = in_sequence(snapshot.operations)
-            start = self._starting_points[prefix] = StartingPoint(model, history, final_states(model, history))
+            monitor = monitor_of(self.target)
+            monitor = monitor and monitor.after_sequence(history).without_evidence()
+            start = self._starting_points[prefix] = StartingPoint(model, history, final_states(model, history), monitor)
         return start
 
     def make_prefix(self, scenario: Scenario, rivals: Sequence[Call] = (), first_client: int = 0) -> list[Operation]:

@@ -1,7 +1,8 @@
 """Shrinks a failing sequence of calls, by making it again with some of them left out."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import combinations
 
 from fencepost.gate.engine.session import Session
@@ -12,6 +13,8 @@ from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation
 
 PAIR_WINDOW = 6  # pairs are tried only among the last calls, as their number grows with the square
+
+Attempt = Callable[[Sequence[Operation]], Violation | None]
 
 
 def shrink_calls(session: Session, operations: Sequence[Operation]) -> Violation | None:
@@ -24,13 +27,18 @@ def shrink_calls(session: Session, operations: Sequence[Operation]) -> Violation
     violation = _replay(session, operations)
     if violation is None:
         return None
-    operations, violation = _remove_calls(session, operations, violation)
+    operations, violation = _remove_calls(partial(_replay, session), operations, violation)
     on_one_client = [replace(operation, client=0) for operation in operations]
     return _replay(session, on_one_client) or violation
 
 
+def without_needless_calls(attempt: Attempt, operations: Sequence[Operation], violation: Violation) -> Violation:
+    """Like ``shrink_calls``, for calls that are made and judged in another way."""
+    return _remove_calls(attempt, operations, violation)[1]
+
+
 def _remove_calls(
-    session: Session, operations: Sequence[Operation], violation: Violation
+    attempt: Attempt, operations: Sequence[Operation], violation: Violation
 ) -> tuple[Sequence[Operation], Violation]:
     """Return as few of the operations as still fail, and their violation."""
     has_shrunk = True
@@ -41,7 +49,7 @@ def _remove_calls(
             removed_count = len(operations) - len(remaining)
             if removed_count < len(removed):  # the candidate is stale: a part of it was removed already
                 continue
-            if smaller := _replay(session, remaining):
+            if smaller := attempt(remaining):
                 operations = remaining
                 violation = smaller
                 has_shrunk = True

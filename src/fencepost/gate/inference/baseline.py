@@ -62,6 +62,8 @@ class BaselineStep:
     imprint: Imprint
     stamps: frozenset[Part]
     """The changed parts that hold one short value which differs between runs, such as a time or a process id."""
+    effects: int
+    """How often it has called the ``EFFECTS``."""
 
 
 class Baseline:
@@ -84,6 +86,7 @@ class Baseline:
             state_key=(first.state_hash, second.state_hash),
             imprint=first.imprint,
             stamps=_stamps(first.imprint, second.imprint),
+            effects=first.effects,
         )
 
     def observation(self, prefix: Prefix, probes: Probes) -> object:

@@ -77,6 +77,7 @@ class PrefixOutcome:
     tickets: frozenset[Ticket]
     state_hash: int
     imprint: Imprint
+    effects: int
 
 
 @dataclass(frozen=True)
@@ -189,6 +190,7 @@ class _Responder:
             tickets=frozenset(snapshot.tickets),
             state_hash=hash((frozenset(after.items()), elapsed_s, repr(objects))),
             imprint=imprint_of(before, after, last.trace if last else None),
+            effects=len(last.trace.effects) if last and last.trace else 0,
         )
 
     def _compute_digests(self, prefix: Prefix) -> dict[Part, Digest]:

@@ -25,6 +25,7 @@ class LearnedStep:
     imprint: Imprint
     stamps: frozenset[Part]
     """See ``BaselineStep.stamps``."""
+    effects: int = 0
 
     @property
     def changes_state(self) -> bool:
@@ -102,7 +103,7 @@ class LearnedMachine:
             if call.ticket is not None and call.ticket in step.tickets:
                 tickets[call.ticket] = call.function
             self.tickets[after] = tickets
-        return LearnedStep(state, call, after, step.result, step.imprint, step.stamps)
+        return LearnedStep(state, call, after, step.result, step.imprint, step.stamps, step.effects)
 
 
 def next_ticket(tickets: Iterable[Ticket]) -> Ticket:

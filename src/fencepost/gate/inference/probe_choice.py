@@ -1,7 +1,9 @@
 """Chooses the probes for a check file without a model.
 
 Every operation that only reads is a probe, with all of its arguments. Writers follow, if their results depend on the
-state, as that of ``pop`` does. Each group is sorted by name, so that the order of the functions does not matter.
+state, as that of ``pop`` does. The other writers come last, and then the readers again, since a writer may act on data
+that no reader shows: only the next ``consume`` reveals that a cursor has stayed behind. Each group is sorted by name,
+so that the order of the functions does not matter.
 """
 
 import itertools
@@ -38,6 +40,8 @@ class ProbeChooser:
         self._readers.sort(key=lambda name: name in self._constant_results)
         self._revealing = {name: _revealing_arguments(steps[name]) for name in steps if name not in readers}
         self._writers = [name for name, arguments in self._revealing.items() if arguments]
+        silent = [name for name, arguments in self._revealing.items() if not arguments]
+        self._silent_writers = [name for name in silent if not _resets(steps[name])]
 
     def probes(self, tickets: Issuers) -> Probes:
         """Return the probes for a trial that holds these tickets."""
@@ -48,7 +52,8 @@ class ProbeChooser:
         for call in [*self._reads(self._readers, tickets), *first_round]:
             calls.append(self._with_ticket(call, numbers))
             calls += [self._with_ticket(read, numbers) for read in self._reads_of_result(calls[-1])]
-        for call in itertools.chain(*later_rounds, self._reads(self._silent_readers, tickets)):
+        last = [*self._reads(self._silent_readers, tickets), *self._silent_writes(tickets)]
+        for call in itertools.chain(*later_rounds, last):
             calls.append(self._with_ticket(call, numbers))
         return Probes(tuple(calls), readers=self._pure_readers, constant_results=self._constant_results)
 
@@ -82,10 +87,28 @@ class ProbeChooser:
         revealing = [arguments for arguments in candidates if _without_tickets(arguments) in self._revealing[name]]
         return [Call(name, arguments) for arguments in revealing[:share]]
 
+    def _silent_writes(self, tickets: Issuers) -> Iterator[Call]:
+        """A writer without arguments only acts on what is stored. It goes first, since another may overwrite that."""
+        writes = [
+            Call(name, arguments)
+            for name in self._silent_writers
+            for arguments in itertools.islice(varied_combinations(self._operations.values(name, tickets)), 1)
+        ]
+        for group in ([call for call in writes if not call.arguments], [call for call in writes if call.arguments]):
+            if group and self._readers:
+                yield from group
+                yield from self._reads(self._readers, tickets)
+
     def _with_ticket(self, call: Call, numbers: Iterator[int]) -> Call:
         if call.function in self._operations.issuers:
             return call._replace(ticket=Ticket(next(numbers)))
         return call
+
+
+def _resets(steps: Sequence[LearnedStep]) -> bool:
+    """Return whether a writer leads from several states to a single one, as ``clear`` does. It reveals nothing."""
+    writes = [step for step in steps if step.writes]
+    return len({step.after for step in writes}) == 1 < len({step.before for step in writes})
 
 
 def _revealing_arguments(steps: Sequence[LearnedStep]) -> set[tuple[object, ...]]:

@@ -13,7 +13,7 @@ from fencepost.gate.stats import SCENARIOS, TOTAL
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.violation import LockHolders, Violation
 from fencepost.model.clients import ClientCall, Script
-from fencepost.model.history import INDETERMINATE
+from fencepost.model.history import INDETERMINATE, Operation
 
 MAX_SCENARIOS = 40
 MIN_SCENARIOS = 8  # at any effort; that covers a plain lock
@@ -33,11 +33,15 @@ class LockTrial(Trial):
         for state in self.states:
             model_of(self.session.target).learn((*state, *script))
         for call in script:
-            operation = self.processes.call(call)
-            if operation.result is INDETERMINATE:
-                self.record_unchecked(operation)
-                raise self.violation(ProcessExited())
-            self.check(operation)
+            self.check(self.make(call))
+
+    def make(self, call: ClientCall) -> Operation:
+        """Make a call in the process of its client, which must survive that."""
+        operation = self.processes.call(call)
+        if operation.result is INDETERMINATE:
+            self.record_unchecked(operation)
+            raise self.violation(ProcessExited())
+        return operation
 
     def open(self, client: int) -> None:
         self.processes.run(client, _open)

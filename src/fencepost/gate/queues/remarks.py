@@ -49,7 +49,7 @@ def _on_waivers(survey: Survey) -> Iterator[Remark]:
     surveys = (survey, *survey.others)
     for name in names_in(survey.terms.options.waive):
         reasons = [what_is_missing(guarantee, each.terms) for guarantee in guarantees_named(name) for each in surveys]
-        if all(reasons):
+        if reasons and all(reasons):
             yield Remark(Topic.ADVICE, "MODEL", f'waive="{name}" is needless, since {reasons[0]}')
         elif name == STALE_ACK.name:
             yield Remark(Topic.ADVICE, "MODEL", f'waive="{name}" is needless, since a late ack is allowed by default')

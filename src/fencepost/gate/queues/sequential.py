@@ -17,16 +17,15 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.gate.techniques.stated import KEPT, SEQUENCES, Stated
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
 from fencepost.model.queues.calls import Calls
 from fencepost.model.queues.guarantees import BY_NAME, GUARANTEES, NO_EXCEPTIONS, NO_JOB_LOST
 from fencepost.model.queues.judge import QueueJudge
 
-SEQUENCES = Stat("stories", plural="call sequences", singular="call sequence")
 STATES = Stat("states", plural="stages of the jobs", singular="stage of the jobs", is_trial=False)
 MOVES_LEFT = Stat("moves left", plural="sequences left to a higher effort", is_trial=False)
-KEPT = Stat("guarantees kept", singular="guarantee kept")
 
 SEARCH = "search"
 """The part that counts the search of another value than the usual one."""
@@ -35,7 +34,7 @@ SEARCH = "search"
 class Sequential(Technique):
     """A part is a guarantee, a further cause of its breach as in "one-holder 2", or a discrepancy."""
 
-    name = "guarantees"
+    name = Stated.name
     summary = "Takes two jobs through their stages with sequential calls, and judges what the callers are told."
     profile = Profile(
         injects_faults=False,
@@ -52,8 +51,9 @@ class Sequential(Technique):
         self._unrepeated = survey.findings.unrepeated if survey.findings else {}
         self._shown = {each.demonstration.part: each for each in discrepancies(self._terms) if each.demonstration}
 
-    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the survey is that of the target
+    def parts(self, target: Target) -> Sequence[str]:
         checked = [each for each in GUARANTEES if each not in self._terms.options.waived]
+        checked += [each.guarantee for each in target.stated if not each.is_waived]
         checked = [each for each in checked if not why_impossible(each, self._survey)]
         return self._with_problems(each.name for each in checked)
 
@@ -75,7 +75,7 @@ class Sequential(Technique):
         if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
             self._demonstrate(context, findings, discrepancy, discrepancy.demonstration)
             return
-        self._require_evidence(context, BY_NAME[context.part])
+        self._require_evidence(context, self._terms.guarantees[context.part])
         if context.part not in broken_in(self._survey) | unrepeated_in(self._survey):  # as with another value
             context.stats[KEPT] += 1
 
@@ -98,7 +98,9 @@ class Sequential(Technique):
             return
         reason = why_not_tried(guarantee, self._survey)
         text = f"{guarantee.name} was not tried: {reason}"
-        if guarantee in self._terms.options.required:
+        if guarantee.is_stated:
+            post(Topic.GAP, next(each.gap for each in context.target.stated if each.guarantee == guarantee))
+        elif guarantee in self._terms.options.required:
             _post_gap(context, f"{text}; change that, or do not require it")
         elif guarantee == NO_JOB_LOST:
             _post_gap(context, f'{text}; or else write waive="{guarantee.name}"')

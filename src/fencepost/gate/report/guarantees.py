@@ -1,4 +1,4 @@
-"""The table that says what has become of each guarantee of a queue.
+"""The table that says what has become of each guarantee of a file.
 
 A guarantee is ``broken`` only if the run has reported that, and ``kept`` only if a trial could have broken it.
 """
@@ -12,14 +12,10 @@ from fencepost.base.text import counted
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import GuaranteeTable, Status
 from fencepost.gate.stats import Stats
-from fencepost.model.conventions import Guarantee
-from fencepost.model.queues.guarantees import GUARANTEES
 
 SEQUENCE = "sequence"
-TRIALS_BY_TECHNIQUE = {"programs": SEQUENCE, "interleave": "race", "kill": "kill"}
+TRIALS_BY_TECHNIQUE = {"guarantees": SEQUENCE, "programs": SEQUENCE, "interleave": "race", "kill": "kill"}
 """The kinds of trial that a row counts. The sequences of the search are in the ``GuaranteeTable``."""
-
-NOT_JUDGED = "the order of the jobs, priorities, results, dead letters, and whatever needs a third job"
 
 _REMARKS = {Status.FAILED: "", Status.KNOWN: " (accepted)"}
 
@@ -44,7 +40,7 @@ class GuaranteeRow:
 
 
 @dataclass(frozen=True)
-class QueueSummary:
+class GuaranteeSummary:
     file: str
     measured: str
     searched: str
@@ -52,14 +48,20 @@ class QueueSummary:
     rows: Sequence[GuaranteeRow]
     caveats: Sequence[str]
     """Why "kept" says less than it might."""
-    not_judged: str = NOT_JUDGED
+    not_judged: str
+
+    @property
+    def facts(self) -> list[tuple[str, str]]:
+        """The labels and the texts of the lines above the rows."""
+        facts = [("measured", self.measured), ("searched", self.searched), *(("value", text) for text in self.values)]
+        return [(label, text) for label, text in facts if text]
 
     @property
     def heading(self) -> str:
         return f"guarantees of {self.file}"
 
 
-def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> QueueSummary:
+def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeSummary:
     """Combine what was known when a file was loaded with what its checks have found."""
     outcomes = [outcome for outcome in outcomes if outcome.file == file]
     stats = Stats()
@@ -68,20 +70,19 @@ def summarize(file: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]
     caveats = [stat.explanation for stat, count in stats.items() if count and stat.explanation]
     if any(map(_has_stopped_early, outcomes)):
         caveats.append("a check has ended at an error, and may not have tried all")
-    rows = [_row(guarantee, table, outcomes) for guarantee in GUARANTEES]
-    return QueueSummary(file, table.measured, table.searched, table.values, rows, caveats)
+    rows = [_row(name, table, outcomes) for name in table.sentences]
+    return GuaranteeSummary(file, table.measured, table.searched, table.values, rows, caveats, table.not_judged)
 
 
-def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
-    name = guarantee.name
+def _row(name: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
     statuses = {outcome.result.status for outcome in outcomes if name in _broken_in(outcome)}
     if name in table.broken and any(outcome.result.status is Status.FAILED for outcome in outcomes):
         statuses = statuses or {Status.FAILED}  # as when -x has stopped the run at another one
     for status, remark in _REMARKS.items():
         if status in statuses:
-            return GuaranteeRow(name, Standing.BROKEN, guarantee.sentence + remark)
+            return GuaranteeRow(name, Standing.BROKEN, table.sentences[name] + remark)
     if name in table.waived:
-        return GuaranteeRow(name, Standing.WAIVED, guarantee.sentence)
+        return GuaranteeRow(name, Standing.WAIVED, table.sentences[name])
     if name in table.broken:
         return GuaranteeRow(name, Standing.UNTRIED, "the search has broken it; to see how, run with -k guarantees")
     if statuses:
@@ -90,20 +91,20 @@ def _row(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOu
         return GuaranteeRow(name, Standing.UNTRIED, "some calls have broken it, but not when they were repeated")
     if name in table.contradicted:
         return GuaranteeRow(name, Standing.BROKEN, table.contradicted[name])
-    return _row_by_evidence(guarantee, table, outcomes)
+    return _row_by_evidence(name, table, outcomes)
 
 
-def _row_by_evidence(guarantee: Guarantee, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
-    name = guarantee.name
+def _row_by_evidence(name: str, table: GuaranteeTable, outcomes: Sequence[CheckOutcome]) -> GuaranteeRow:
     evidence = Counter(dict.fromkeys(TRIALS_BY_TECHNIQUE.values(), 0))
     evidence[SEQUENCE] = table.tested.get(name, 0)
     for outcome in outcomes:
         if kind := TRIALS_BY_TECHNIQUE.get(outcome.check.technique):
             evidence[kind] += outcome.result.tested.get(name, 0)
     if not evidence.total():
-        return GuaranteeRow(name, Standing.UNTRIED, table.untried[name])
+        was_selected = table.searched or any(outcome.check.part == name for outcome in outcomes)
+        return GuaranteeRow(name, Standing.UNTRIED, table.untried[name] if was_selected else "its check has not run")
     counts = ", ".join(counted(count, kind) if count else f"no {kind}" for kind, count in evidence.items())
-    return GuaranteeRow(name, Standing.KEPT, f"{guarantee.sentence} ({counts})", evidence)
+    return GuaranteeRow(name, Standing.KEPT, f"{table.sentences[name]} ({counts})", evidence)
 
 
 def _broken_in(outcome: CheckOutcome) -> set[str]:

@@ -9,7 +9,7 @@ from fencepost.base.verdicts import Verdict
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
-from fencepost.gate.report.guarantees import QueueSummary
+from fencepost.gate.report.guarantees import GuaranteeSummary
 from fencepost.gate.report.options import ReportOptions
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.report.reproducers import kept_reproducers, reproducer_files, standalone_files
@@ -42,7 +42,7 @@ class Run:
     update: str = ""
     """What ``--accept`` has done."""
     options: ReportOptions = field(default_factory=ReportOptions)
-    queues: Sequence[QueueSummary] = ()
+    queues: Sequence[GuaranteeSummary] = ()
     """The guarantees of each file with ``QueueGuarantees``."""
 
     @cached_property

@@ -33,13 +33,12 @@ def render(run: Run) -> str:
         cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.brief_description)]
         lines.append(f"| {' | '.join(cells)} |")
     for queue in run.queues:
-        lines += ["", f"### The {markdown_text(queue.heading)}", "", f"Measured: {markdown_text(queue.measured)}."]
-        lines += ["", f"Searched: {markdown_text(queue.searched)}."]
-        for text in queue.values:
-            lines += ["", f"Value: {markdown_text(text)}."]
+        lines += ["", f"### The {markdown_text(queue.heading)}"]
+        for name, text in queue.facts:
+            lines += ["", f"{name.capitalize()}: {markdown_text(text)}."]
         lines += ["", "| Guarantee | Status | Details |", "|---|---|---|"]
-        lines += [f"| {row.name} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
-        lines += ["", f"Not judged: {queue.not_judged}."]
+        lines += [f"| {markdown_text(row.name)} | {row.standing} | {markdown_text(row.text)} |" for row in queue.rows]
+        lines += ["", f"Not judged: {markdown_text(queue.not_judged)}."] if queue.not_judged else []
         for caveat in queue.caveats:
             lines += ["", f"**Note:** {markdown_text(caveat)}"]
     return "\n".join(lines) + "\n"

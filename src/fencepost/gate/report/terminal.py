@@ -15,7 +15,7 @@ from fencepost.gate.report import page
 from fencepost.gate.report.annotations import annotations
 from fencepost.gate.report.files import write_results
 from fencepost.gate.report.grouping import count_groups
-from fencepost.gate.report.guarantees import QueueSummary, Standing
+from fencepost.gate.report.guarantees import GuaranteeSummary, Standing
 from fencepost.gate.report.outcomes import UNJUDGED
 from fencepost.gate.report.presentation import group_lines
 from fencepost.gate.report.run import Run
@@ -108,17 +108,17 @@ def _output_lines(run: Run) -> list[Text]:
     return lines
 
 
-def _guarantee_lines(queue: QueueSummary, width: int | None) -> list[Text]:
+def _guarantee_lines(queue: GuaranteeSummary, width: int | None) -> list[Text]:
     name_width = max(len(row.name) for row in queue.rows)
     label_width = max(len(row.standing) for row in queue.rows)
-    lines = [Text(queue.heading, styles.STRONG), *styles.hanging(Text("  measured: "), queue.measured, width)]
-    lines += styles.hanging(Text("  searched: "), queue.searched, width)
-    for text in queue.values:
-        lines += styles.hanging(Text("  value:    "), text, width)
+    lines = [Text(queue.heading, styles.STRONG)]
+    for name, text in queue.facts:
+        lines += styles.hanging(Text(f"  {name + ':':<10}"), text, width)
     for row in queue.rows:
         label = (f"{row.standing:<{label_width}}", _STANDING_STYLES[row.standing])
         lines += styles.hanging(Text.assemble(f"  {row.name:<{name_width}}  ", label, "  "), row.text, width)
-    lines += styles.hanging(Text("  not judged: "), queue.not_judged, width)
+    if queue.not_judged:
+        lines += styles.hanging(Text("  not judged: "), queue.not_judged, width)
     for caveat in queue.caveats:
         lines += styles.hanging(Text("  note: "), caveat, width)
     return lines

@@ -80,6 +80,7 @@ class CallWriter:
         generated_in: Callable[[str], Places],
         conventions: Conventions,
         recovered_parts: Sequence[Part] = (),
+        skips_time: bool = False,
         sets_server_clock: bool = False,
     ) -> None:
         self.check_file = check_file
@@ -96,7 +97,7 @@ class CallWriter:
         """Whether the handles that are opened now stand for ones that were open all along; see ``Restarts``."""
         self._is_inferred = is_inferred
         self._conventions = conventions
-        self.skips_time = conventions.has_long_waits
+        self.skips_time = skips_time
         self.sets_server_clock = sets_server_clock
         self._generated_in = generated_in
         self._close_style = close_style
@@ -194,7 +195,7 @@ class CallWriter:
             return [as_statement(function, values), *(self.announce(label) if display.prints else [])]
 
         is_printed = display.prints or display.is_wrong
-        if answer is not Answer.AS_RETURNED and is_printed:
+        if answer not in (Answer.AS_RETURNED, Answer.PLAIN_DATA) and is_printed:
             assignments, expression = self._reduced_answer(function, values, call.ticket, result)
         else:
             assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)

@@ -74,12 +74,18 @@ CLOCK_INSTRUCTIONS = (
     "FAKETIME_TIMESTAMP_FILE and FAKETIME_NO_CACHE=1. Write +0 into the file, and name",
     f"it in {SERVER_CLOCK_VARIABLE}.",
 )
+SKIP_TO_MIDNIGHT = f"{skip_time.__name__}(-time.time() % 86_400)  # the check has begun at midnight"
 
 
 class Frame:
-    """Completes one reproducer. Write its steps with ``calls``, add their ``tools``, and then call ``module``."""
+    """Completes one reproducer. Write its steps with ``calls``, add their ``tools``, and then call ``module``.
 
-    def __init__(self, target: Target, symptom: Symptom, *, several_handles: bool) -> None:
+    With ``repeats_times``, each call is made at the same time of day as in the check.
+    """
+
+    def __init__(self, target: Target, symptom: Symptom, *, several_handles: bool, repeats_times: bool = False) -> None:
+        skips_time = target.conventions.has_long_waits or repeats_times
+        self._starts_at_midnight = repeats_times and not target.storage.kind  # a server may have to wait that long
         self.target = target
         self.symptom = symptom
         self.dialect = target.storage.dialect()
@@ -97,7 +103,8 @@ class Frame:
             generated_in=target.generated_in,
             recovered_parts=target.recovered_parts,
             conventions=target.conventions,
-            sets_server_clock=bool(target.conventions.has_long_waits and target.storage.clock_file()),
+            skips_time=skips_time,
+            sets_server_clock=bool(skips_time and target.storage.clock_file()),
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup
@@ -110,6 +117,7 @@ class Frame:
         start.append(ENTER_TEMPORARY_DIRECTORY)
         if _skips_time(body):
             start.append(f"{control_time.__name__}()")
+            start += [SKIP_TO_MIDNIGHT] if self._starts_at_midnight else []
         if not self.dialect.url:
             start.append(self.assign_address())
         preparation = [*self._call_of_setup(), *preparation]
@@ -151,7 +159,7 @@ class Frame:
             file_name="" if self.dialect.url else self.file_name,
             server_instructions=(*self.dialect.server_instructions, *(CLOCK_INSTRUCTIONS if timed_server else ())),
             timed_server=timed_server,
-            normalizes=self.target.is_inferred,
+            normalizes=self.target.is_inferred or bool(self.target.stated),
             has_fault=any(isinstance(step, FaultEvent) for step in steps),
             depends_on_timing=depends_on_timing,
             adds_recovery=self.calls.recovers_in_open and not self.calls.can_undo_recovery,

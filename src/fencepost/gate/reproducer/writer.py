@@ -2,12 +2,14 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
 from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.formatting import escaped_for_triple_quotes
+from fencepost.findings.traces import FileAction, FileOperation
 from fencepost.gate.reproducer.calls import OutcomeDisplay
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Thrown
@@ -68,26 +70,38 @@ def write_reproducer(violation: Violation, target: Target, *, is_new_storage: bo
 def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Draft:
     steps = program_steps(violation.steps)
     symptom = symptom_of(violation, has_observe=target.defines("observe"))
+    new_frame = partial(Frame, target, symptom, repeats_times=_must_repeat_times(violation))
     for index, step in enumerate(violation.steps):
         if isinstance(step, PowerRestored):
-            frame = Frame(target, symptom, several_handles=False)
+            frame = new_frame(several_handles=False)
             return _after_power_loss(frame, violation.steps[:index], step, violation.steps[index + 1 :])
     match violation.layout:
         case None:
             several_clients = any(operation.client for operation in operations_in(steps))
-            frame = Frame(target, symptom, several_handles=several_clients and not target.options.single_client)
+            frame = new_frame(several_handles=several_clients and not target.options.single_client)
             return _in_one_process(frame, steps, is_new_storage=is_new_storage)
         case AcrossVersions(versions):
             # Within its own interpreter, each client has the only handle.
-            return _across_versions(Frame(target, symptom, several_handles=False), steps, versions)
+            return _across_versions(new_frame(several_handles=False), steps, versions)
         case OpenOnly(clients):
-            return _opening(Frame(target, symptom, several_handles=clients > 1), clients)
+            return _opening(new_frame(several_handles=clients > 1), clients)
         case FirstOpens(first, second):
-            return _racing_first_opens(Frame(target, symptom, several_handles=True), first, second)
+            return _racing_first_opens(new_frame(several_handles=True), first, second)
         case LockHolders() | OwnHandles():
-            return _in_several_processes(Frame(target, symptom, several_handles=False), steps)
+            return _in_several_processes(new_frame(several_handles=False), steps)
         case Listing() as listing:
             return replace(write_listing(listing), import_roots=import_roots(target))
+
+
+def _must_repeat_times(violation: Violation) -> bool:
+    """A stated guarantee may be broken only after a long wait, or at the turn of a minute.
+
+    The times of files do not follow a clock that skips, so code that looks at files has to sleep.
+    """
+    if not (violation.guarantee and violation.guarantee.is_stated):
+        return False
+    events = [event.what for operation in violation.operations if operation.trace for event in operation.trace.events]
+    return not any(isinstance(event, FileOperation) and event.action is FileAction.STAT for event in events)
 
 
 def _in_one_process(frame: Frame, steps: Sequence[Step], *, is_new_storage: bool) -> Draft:

@@ -31,6 +31,8 @@ def without_faults(context: CheckContext, violation: Violation) -> Violation | N
     with contextlib.suppress(Exception), context.session as session:  # on any error, keep the original violation
         # Search without waiting for the cleanup of cancelled tasks, and then confirm the result with it.
         found = shrink_calls(session, _with_patience(operations, 0))
+        if found and found.guarantee and found.guarantee.is_stated and not violation.guarantee:
+            return None  # another bug, which has a check of its own
         if found and patience_s:
             return shrink_calls(session, _with_patience(found.operations, patience_s))
         return found

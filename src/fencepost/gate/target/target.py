@@ -20,9 +20,16 @@ from fencepost.model.conventions import Conventions
 from fencepost.model.generated import Places
 from fencepost.model.history import Operation
 from fencepost.model.queries import conventions_of
+from fencepost.model.stated import StatedGuarantee
 from fencepost.storage.base import Storage
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import Part
+
+LenientReadings = Callable[[Model, Sequence[Operation], Collection[Any], Collection[int]], Sequence[Reading]]
+"""Returns the ways in which some operations that the model forbids in some states are probably harmless.
+
+The last argument has the positions of the operations whose results a stated guarantee has found correct.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,12 +60,13 @@ class Target:
     storage: Storage[Any]
     instruments: Instruments
     options: Options = field(default_factory=Options)
+    stated: Sequence[StatedGuarantee] = ()
+    """The functions with ``@fencepost.guarantee``."""
     is_inferred: bool = False
     """Whether the file has no ``MODEL``. Its results are then normalized, and a ticket stands for a whole result."""
     generated_in: Callable[[str], Places] = lambda _function: ()
     """Returns where the results of an operation, or of ``observe``, have values that differ in each run."""
-    lenient_readings: Callable[[Model, Sequence[Operation], Collection[Any]], Sequence[Reading]] | None = None
-    """Returns the ways in which a race that the model forbids in these states is probably harmless."""
+    lenient_readings: LenientReadings | None = None
     shrinker: Callable[[Any, Sequence[Operation]], Violation | None] | None = None
     """Takes the place of ``shrink_calls``, and has the same arguments."""
     traits: Traits = field(default_factory=Traits)

@@ -27,6 +27,8 @@ class Drain:
     """The pauses before the rounds that look at the queue while its leases still last."""
     debts: frozenset[tuple[str, ...]] = frozenset()
     """For each state that the queue may be in, the jobs that it must hand out."""
+    reads: Calls = ()
+    """The calls of the readers, which follow when no job is left."""
     always_waits_long: bool = True
     """Whether the last, very long wait follows even if no job is missing, because one that is done may come back."""
 
@@ -39,7 +41,7 @@ class Drain:
                 break
             # The queue was only slow, which is correct. So none of the empty claims so far may count against it.
             operations = [*map(_excusing_no_job, [*operations, *later]), *self._usual_rounds(make)]
-        return operations
+        return [*operations, *(make(call, 0) for call in self.reads)]
 
     def _usual_rounds(self, make: Make) -> list[Operation]:
         habits = self.habits
@@ -85,7 +87,7 @@ def has_claimed(operation: Operation) -> bool:
 
 
 def _jobs_in(operations: Iterable[Operation]) -> Counter[str]:
-    return Counter(operation.result for operation in operations if isinstance(operation.result, str))
+    return Counter(each.result for each in operations if each.call.ticket and isinstance(each.result, str))
 
 
 def _excusing_no_job(operation: Operation) -> Operation:

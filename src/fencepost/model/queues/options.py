@@ -27,7 +27,7 @@ class QueueGuarantees:
     expires_s: float | None = None
     """How many seconds after its put a job may vanish. Unless this is stated, a job that does is lost."""
     waive: str | Collection[str] = ()
-    """The guarantees that the queue does not make. ``"fence"`` stands for those against a stale ticket."""
+    """The guarantees that the queue does not make, built in or stated. ``"fence"`` stands for three of them."""
     require: str | Collection[str] = ()
     """``"stale-ack"`` turns on the one guarantee that is off by default."""
 
@@ -37,19 +37,25 @@ class QueueGuarantees:
                 raise ConfigError(f"{option} must be a positive number of seconds, not {seconds!r}")
         if self.attempts is not None and not (type(self.attempts) is int and 1 <= self.attempts <= MAX_STATED_ATTEMPTS):
             raise ConfigError(f"attempts must be a number from 1 to {MAX_STATED_ATTEMPTS}, not {self.attempts!r}")
-        waivable = [guarantee.name for guarantee in GUARANTEES if guarantee.waiver]
-        waived = _named("waive", self.waive, [FENCE, *waivable])
-        if both := waived & self.required:
+        # The functions of the check file are not defined yet, so any identifier may turn out to be a guarantee.
+        self.require_known_names([name for name in names_in(self.waive) if str(name).isidentifier()])
+        if both := _named(self.waive) & self.required:
             raise ConfigError(f"{min(guarantee.name for guarantee in both)} cannot be both waived and required")
+
+    def require_known_names(self, stated: Collection[str]) -> None:
+        """Raise ``ConfigError`` unless each name is that of a built-in guarantee, or for a waiver, a stated one."""
+        waivable = [guarantee.name for guarantee in GUARANTEES if guarantee.waiver]
+        _require_choices("waive", self.waive, [FENCE, *waivable, *stated])
+        _require_choices("require", self.require, [FENCE, *BY_NAME])
 
     @property
     def required(self) -> frozenset[Guarantee]:
-        return _named("require", self.require, [FENCE, *BY_NAME])
+        return _named(self.require)
 
     @property
     def waived(self) -> frozenset[Guarantee]:
-        """The guarantees that are not checked."""
-        return (_named("waive", self.waive, [FENCE, *BY_NAME]) | {STALE_ACK}) - self.required
+        """The built-in guarantees that are not checked."""
+        return (_named(self.waive) | {STALE_ACK}) - self.required
 
 
 def names_in(value: str | Collection[str]) -> list[str]:
@@ -58,14 +64,15 @@ def names_in(value: str | Collection[str]) -> list[str]:
 
 
 def guarantees_named(name: str) -> tuple[Guarantee, ...]:
-    return FENCED if name == FENCE else (BY_NAME[name],)
+    """Return the built-in guarantees that a name stands for."""
+    return FENCED if name == FENCE else tuple(guarantee for guarantee in GUARANTEES if guarantee.name == name)
 
 
-def _named(option: str, value: str | Collection[str], choices: list[str]) -> frozenset[Guarantee]:
-    """Return the guarantees that the value of an option names."""
-    guarantees: set[Guarantee] = set()
+def _named(value: str | Collection[str]) -> frozenset[Guarantee]:
+    return frozenset(guarantee for name in names_in(value) for guarantee in guarantees_named(name))
+
+
+def _require_choices(option: str, value: str | Collection[str], choices: list[str]) -> None:
     for name in names_in(value):
         if name not in choices:
             raise ConfigError(f"cannot {option} {name!r}; the choices are {listed(list(map(repr, choices)))}")
-        guarantees.update(guarantees_named(name))
-    return frozenset(guarantees)

@@ -5,7 +5,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from fencepost.model.base import RESTART, WAIT, Call
+from fencepost.model.conventions import Guarantee
 from fencepost.model.queues.calls import POLL, SWEEP, Calls, put, rounded, seconds_in, wait, without_step
+from fencepost.model.queues.guarantees import GUARANTEES
 from fencepost.model.queues.habits import UNLIMITED, Habits
 from fencepost.model.queues.jobs import Job
 from fencepost.model.queues.options import QueueGuarantees
@@ -24,6 +26,13 @@ class Terms:
     options: QueueGuarantees
     habits: Habits
     values: Values = field(default_factory=Values)
+    stated: tuple[Guarantee, ...] = ()
+    """The guarantees that the check file adds. A ``Monitor`` judges them."""
+
+    @cached_property
+    def guarantees(self) -> dict[str, Guarantee]:
+        """All guarantees, by their names."""
+        return {guarantee.name: guarantee for guarantee in (*GUARANTEES, *self.stated)}
 
     # Time
 

@@ -98,14 +98,36 @@ class DiskChecker:
         matches = [count for count in counts if self._fits_after(observation, count, outage.point.returned)]
         if outage.loses_names and max(matches, default=-1) < required:
             matches = sorted({*matches, *self._counts_in_another_order(observation, outage.point)})
+        if not matches and self._is_excused_by_guarantees(outage, required):
+            return [count for count in counts if count >= required]
         return matches if matches and self._is_correct_after_wait(outage) else []
+
+    def _is_excused_by_guarantees(self, outage: Outage, required: float) -> bool:
+        """Return whether stated guarantees approve of a disk that no number of calls explains. That is a warning."""
+        session = self._session
+        if not (session.target.stated and session.target.is_inferred) or isinstance(self._observe(outage), _Unreadable):
+            return False
+        steps = self._timeline(outage)
+        had_warning = session.warning is not None
+        if self._find_violation(outage, steps, required):
+            return False
+        if session.warning and not had_warning:
+            self._blame_power_loss(session.warning, Failure(outage=outage, required=required, held=None), steps)
+        return True
 
     def violation(self, failure: Failure, *, is_hidden_by_ext4: bool = False) -> Violation:
         """Return the violation for a disk, with the calls before the power loss and the probes after it."""
+        steps = self._timeline(failure.outage)
+        violation = self._check_in_trial(failure, steps)
+        self._blame_power_loss(violation, failure, steps, is_hidden_by_ext4=is_hidden_by_ext4)
+        violation.is_mandatory = failure.severity > Damage.LAST_CALL_LOST
+        return violation
+
+    def _blame_power_loss(
+        self, violation: Violation, failure: Failure, steps: list[TimelineStep], *, is_hidden_by_ext4: bool = False
+    ) -> None:
         outage = failure.outage
         point = outage.point
-        steps = self._timeline(outage)
-        violation = self._check_in_trial(failure, steps)
         operations = [step for step in steps if isinstance(step, Operation)]
         required = math.floor(failure.required)
         held = required if failure.held is None else math.floor(failure.held)  # a call that is kept partly is lost
@@ -119,8 +141,6 @@ class DiskChecker:
         )
         violation.history = ()  # no history can say "any prefix of these calls", so any variant of the model may help
         violation.files = {name: entry.content for name, entry in outage.files.items() if stat.S_ISREG(entry.mode)}
-        violation.is_mandatory = failure.severity > Damage.LAST_CALL_LOST
-        return violation
 
     # What the model allows
 
@@ -141,6 +161,11 @@ class DiskChecker:
             if operation.call.function == WAIT:
                 states = states | final_states(self._model, [operation], states)
         return states
+
+    def _operations_after(self, count: int, returned: int) -> list[Operation]:
+        """Return the history of a disk that holds so many calls, as in ``_states_after``."""
+        operations = self._run.operations
+        return [*operations[:count], *(each for each in operations[count:returned] if each.call.function == WAIT)]
 
     def _counts_in_another_order(self, observation: object, point: CrashPoint) -> list[int]:
         probes = self._probes[point.returned]
@@ -237,6 +262,9 @@ class DiskChecker:
         states = {state for count in counts for state in self._states_after(count, outage.point.returned)}
         if in_any_order and outage.loses_names:
             states.update(*(subset.states for subset in self._subsets.after(outage.point.started)))
+        if trial.monitor:
+            pasts = (self._operations_after(math.floor(count), outage.point.returned) for count in counts)
+            trial.monitor = trial.monitor.after_any_of(pasts)
         trial.assume(states)
         try:
             if self._session.target.observer:
