@@ -347,3 +347,38 @@ LEASE_THAT_IS_ENTERED_UNDER_A_GUARD = LEASE_WITH_A_GUARD.replace(
     lock.redis.delete("entering")
     return is_granted""",
 )
+
+LEASE_THAT_NEVER_EXPIRES = LEASE.replace(", ex=1", "")
+LEASE_WHOSE_RENEWAL_DROPS_THE_EXPIRY = (
+    LEASE + """def renew(lock): return bool(lock.server.set("lock", lock.token, xx=True))\n"""
+)
+LOCK_FILE_THAT_SHOULD_EXPIRE = "WAIT = 60\n" + LOCK_FILE
+
+# Any handle can release these.
+FLAG_THAT_NEVER_EXPIRES = """
+import redis
+
+WAIT = 60
+
+def open(url): return redis.Redis.from_url(url)
+def enter(server): return bool(server.set("lock", 1, nx=True))
+def leave(server): server.delete("lock")
+def is_taken(server): return server.exists("lock")
+"""
+FLAG_THAT_EXPIRES = FLAG_THAT_NEVER_EXPIRES.replace("nx=True", "nx=True, ex=30")
+FLAG_BESIDE_A_CACHE = FLAG_THAT_NEVER_EXPIRES + """def cache(server): server.set("page", 1, ex=30)\n"""
+FLAG_WITH_AN_OPTIONAL_EXPIRY = FLAG_THAT_NEVER_EXPIRES.replace("enter(server)", "enter(server, expires: bool)").replace(
+    "nx=True", "nx=True, ex=30 if expires else None"
+)
+SEMAPHORE_THAT_EXPIRES_ONLY_AFTER_A_RELEASE = """
+import redis
+
+WAIT = 60
+ENTER = "return tonumber(redis.call('GET', 'n') or 0) < 2 and redis.call('INCR', 'n')"
+LEAVE = "if tonumber(redis.call('GET', 'n') or 0) > 0 then redis.call('DECR', 'n') end redis.call('EXPIRE', 'n', 30)"
+
+def open(url): return redis.Redis.from_url(url)
+def enter(server): return bool(server.eval(ENTER, 0))
+def leave(server): server.eval(LEAVE, 0)
+def cache(server): server.set("page", 1, ex=30)
+"""

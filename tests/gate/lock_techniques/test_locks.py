@@ -48,6 +48,11 @@ def test_a_correct_lock_passes(system, names, tmp_path):
         ("LEASE_WITH_GET_THEN_DELETE", "interleave leave", "leave() checks the key 'lock' and then writes"),
         ("LEASE_THAT_DELETES_ANY_LOCK", "programs former holder", "leave() frees a lock that another client holds"),
         ("LEASE_WITH_SEPARATE_EXPIRY", "kill enter", "enter() leaves a lock that nobody can release if its process is"),
+        ("LEASE_THAT_NEVER_EXPIRES", "kill enter", "never expires if its holder is killed after enter()"),
+        ("LEASE_WHOSE_RENEWAL_DROPS_THE_EXPIRY", "kill enter", "never expires if its holder is killed after renew()"),
+        ("LOCK_FILE_THAT_SHOULD_EXPIRE", "kill enter", "never expires if its holder is killed after enter()"),
+        ("FLAG_THAT_NEVER_EXPIRES", "kill enter", "never expires if its holder is killed after enter()"),
+        ("SEMAPHORE_THAT_EXPIRES_ONLY_AFTER_A_RELEASE", "kill enter", "never expires if its holder is killed"),
         ("PID_FILE_THAT_STAYS_EMPTY", "kill enter", "enter() leaves a lock that nobody can release"),
         ("RELEASE_THAT_FORGETS_FIRST", "cancel leave", "leave() leaves a lock that nobody can release if its task is"),
         ("FLOCK_THAT_A_CHILD_UNLOCKS", "forks child closes", "a forked child that closes its inherited handle"),
@@ -150,3 +155,11 @@ def test_the_search_for_races_goes_past_an_accepted_one_and_says_how_far(tmp_pat
     assert again.message == first.message
     assert not again.stopped_at_finding
     assert {race.workload for race in again.explored if race.is_complete} >= {(("enter",), ("enter",))}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("system", ["FLAG_THAT_EXPIRES", "FLAG_BESIDE_A_CACHE", "FLAG_WITH_AN_OPTIONAL_EXPIRY"])
+def test_a_flag_is_ordinary_data_unless_it_fails_to_expire_as_it_should(system, tmp_path):
+    answers = run_check(write_check_file(tmp_path, getattr(systems, system)), check("answers all"))
+    assert answers.status is Status.PASSED
+    assert "is killed" not in "\n".join(answers.output)

@@ -10,8 +10,10 @@ from fencepost.gate.diagnosis.phrases import condition, joined
 from fencepost.gate.diagnosis.races import KEEP_THE_LOCK_FILE, deleted_file, explain_race
 from fencepost.gate.diagnosis.symptoms import explain_generally
 from fencepost.gate.diagnosis.traced_calls import TracedCall
+from fencepost.gate.inference.lock_model import LONGEST_LEASE_S
 from fencepost.gate.violations.violation import LockHolders
-from fencepost.model.base import EXIT
+from fencepost.model.base import EXIT, WAIT
+from fencepost.model.clients import KILL
 from fencepost.model.comparison import same_result
 
 _REMEDIES = {
@@ -21,6 +23,9 @@ _REMEDIES = {
     Trigger.CANCELLATION: "keep the token from before the lock is requested until its release has been confirmed",
     Trigger.FORK: "remember which process took the lock, and release it only in that process",
 }
+_SET_THE_EXPIRY = (
+    "set the expiry in the same atomic step that takes or renews the lock; if it is not meant to expire, remove WAIT"
+)
 
 
 def explain_holders(evidence: TrialEvidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
@@ -43,6 +48,15 @@ def explain_holders(evidence: TrialEvidence, counterfactuals: Counterfactuals, l
             return general
         message = f"{faulted.name} leaves a lock that nobody can release{condition(evidence.triggers)}"
         return replace(general, kind=Kind.LOCK_NOT_RELEASED, message=message)
+    if _is_refusal(evidence.failing, lock) and (holding := _last_call_of_dead_holder(evidence)):
+        return Conclusion(
+            kind=Kind.LOCK_NOT_RELEASED,
+            trigger=Trigger.KILL,
+            message=f"the lock never expires if its holder is killed after {holding.name}, although WAIT is set",
+            stack=holding.own_steps[-1].event.stack if holding.own_steps else (),
+            calls=[holding, evidence.failing],
+            help=_SET_THE_EXPIRY,
+        )
     if len(evidence.calls) < 2:
         return general
     release = evidence.calls[-2]
@@ -50,6 +64,15 @@ def explain_holders(evidence: TrialEvidence, counterfactuals: Counterfactuals, l
         return general
     stack = release.own_steps[-1].event.stack if release.own_steps else ()
     return replace(general, message=f"{release.name} frees a lock that another client holds", stack=stack)
+
+
+def _last_call_of_dead_holder(evidence: TrialEvidence) -> TracedCall | None:
+    """If a client was killed between two calls, and the others have outwaited any lease since, return its last call."""
+    operations = [call.operation for call in evidence.calls]
+    deaths = [index for index, operation in enumerate(operations) if operation.call.function == KILL]
+    if not deaths or not any(each.call.arguments == (LONGEST_LEASE_S,) for each in operations[deaths[-1] :]):
+        return None
+    return next((call for call in reversed(evidence.calls[: deaths[-1]]) if call.operation.call.function != WAIT), None)
 
 
 def _at_deletion(evidence: TrialEvidence, conclusion: Conclusion) -> Conclusion:
@@ -76,7 +99,7 @@ def remedy_for_lock(evidence: TrialEvidence, conclusion: Conclusion) -> str | No
     actions = {access.action for access in accesses if isinstance(access, FileOperation)}
     if conclusion.trigger is Trigger.CONCURRENCY and {FileAction.LOCK, FileAction.DELETE} <= actions:
         return KEEP_THE_LOCK_FILE
-    return _REMEDIES.get(conclusion.trigger)
+    return conclusion.help or _REMEDIES.get(conclusion.trigger)
 
 
 def _is_granted_twice(evidence: TrialEvidence, lock: LockHolders) -> bool:

@@ -17,11 +17,12 @@ from fencepost.gate.inference.excuses import declared_results, is_among
 from fencepost.gate.target.arguments import ResultOf, domains_by_operation
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
-from fencepost.model.base import Call, ExplorationLimits, Model, Step
+from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Step
 from fencepost.model.clients import ClientCall, Script
 from fencepost.model.comparison import Wildcard, same_result
 
 MAX_CALLS_PER_OPERATION = 4
+LONGEST_LEASE_S = 7 * 86_400
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -126,6 +127,15 @@ def example_calls(target: Target) -> Mapping[str, list[Call]]:
         combinations = itertools.islice(itertools.product(*values), MAX_CALLS_PER_OPERATION)
         calls[name] = [Call(name, arguments) for arguments in combinations]
     return calls
+
+
+def patient_attempts(acquire: ClientCall) -> Script:
+    """Return attempts to get the lock, with a wait between any two that outlasts every lease.
+
+    Some locks are broken only by a client that has found them taken for a while, and granted only on its next attempt.
+    """
+    wait = ClientCall(Call(WAIT, (LONGEST_LEASE_S,)), acquire.client)
+    return acquire, wait, acquire, wait, acquire
 
 
 def waiting_error(target: Target, call: Call) -> ConfigError:

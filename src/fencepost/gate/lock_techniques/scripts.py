@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.inference.lock_model import LockModel
+from fencepost.gate.inference.lock_model import LONGEST_LEASE_S, LockModel
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
 from fencepost.model.clients import ClientCall, Script, kill_of
@@ -14,8 +14,6 @@ OBSERVER = 2
 """The client that finds out afterwards whether the lock is free. It has suffered nothing."""
 PREDECESSOR = 3
 """A client that used the lock before the trial."""
-
-LONGEST_LEASE_S = 7 * 86_400
 
 
 @dataclass(frozen=True)

@@ -80,11 +80,19 @@ SKIP_TO_MIDNIGHT = f"{skip_time.__name__}(-time.time() % 86_400)  # the check ha
 class Frame:
     """Completes one reproducer. Write its steps with ``calls``, add their ``tools``, and then call ``module``.
 
-    With ``repeats_times``, each call is made at the same time of day as in the check.
+    With ``repeats_times``, each call is made at the same time of day as in the check, which implies ``skips_time``.
     """
 
-    def __init__(self, target: Target, symptom: Symptom, *, several_handles: bool, repeats_times: bool = False) -> None:
-        skips_time = target.conventions.has_long_waits or repeats_times
+    def __init__(
+        self,
+        target: Target,
+        symptom: Symptom,
+        *,
+        several_handles: bool,
+        skips_time: bool = False,
+        repeats_times: bool = False,
+    ) -> None:
+        skips_time |= target.conventions.has_long_waits or repeats_times
         self._starts_at_midnight = repeats_times and not target.storage.kind  # a server may have to wait that long
         self.target = target
         self.symptom = symptom

@@ -10,6 +10,7 @@ from fencepost.base.text import one_line
 from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.formatting import escaped_for_triple_quotes
 from fencepost.findings.traces import FileAction, FileOperation
+from fencepost.gate.inference.lock_model import LONGEST_LEASE_S
 from fencepost.gate.reproducer.calls import OutcomeDisplay
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Thrown
@@ -25,7 +26,7 @@ from fencepost.gate.reproducer.lines import (
 )
 from fencepost.gate.reproducer.listing import write_listing
 from fencepost.gate.reproducer.power_loss import POWER_LOSS_TOOLS, restoring_lines
-from fencepost.gate.reproducer.steps import Step, StepWriter, program_steps
+from fencepost.gate.reproducer.steps import Step, StepWriter, program_steps, sleep_s
 from fencepost.gate.reproducer.symptoms import (
     PROGRAM_FINISHES,
     FailedIntegrityCheck,
@@ -88,7 +89,8 @@ def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Dra
         case FirstOpens(first, second):
             return _racing_first_opens(new_frame(several_handles=True), first, second)
         case LockHolders() | OwnHandles():
-            return _in_several_processes(new_frame(several_handles=False), steps)
+            skips_time = sleep_s(steps) >= LONGEST_LEASE_S
+            return _in_several_processes(new_frame(several_handles=False, skips_time=skips_time), steps)
         case Listing() as listing:
             return replace(write_listing(listing), import_roots=import_roots(target))
 
