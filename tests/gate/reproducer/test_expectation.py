@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Ending, Expectation, Printed, Thrown
+from fencepost.gate.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Ending, Expectation, Printed, Thrown
 
 pytestmark = pytest.mark.unit
 
@@ -56,3 +56,20 @@ def test_a_hang_counts_only_once_the_program_has_reached_the_call():
 def test_times_and_random_ids_may_differ_unless_they_are_what_is_wrong(recorded, printed, correct, matches):
     expectation = Expectation((Printed(ACTUAL, recorded),), correct_values=(correct,))
     assert (expectation.mismatch([Printed(ACTUAL, printed)], Ending.FINISHES) is None) == matches
+
+
+@pytest.mark.parametrize(
+    ("value", "correct", "is_still_wrong"),
+    [
+        ("(1, 77)", {"correct_parts": ("10",)}, True),
+        ("(1, 10)", {"correct_parts": ("10",)}, False),
+        ("(1, None)", {"correct_parts": ("10",)}, False),
+        ("(1, 77)", {"correct_values": ("(1, 10)",)}, True),
+        ("(1, 10)", {"correct_values": ("(1, 10)",)}, False),
+    ],
+)
+def test_another_wrong_number_does_not_contradict_the_check(value, correct, is_still_wrong):
+    expectation = Expectation((Printed(EXPECTED), Printed(ACTUAL, "(1, 99)")), **correct)
+    outcomes = [Printed(EXPECTED), Printed(ACTUAL, value)]
+    assert expectation.is_wrong_by_other_numbers(outcomes) is is_still_wrong
+    assert expectation.is_contradicted_by(outcomes, Ending.FINISHES) is not is_still_wrong

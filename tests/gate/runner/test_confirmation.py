@@ -337,3 +337,8 @@ def add(shop):
     assert "Traceback" not in output
     assert not psutil.pid_exists(int(pid))
     assert not os.path.exists(directory)
+
+
+def test_a_reproducer_that_prints_a_number_from_the_clock_gets_the_time_of_the_check(tmp_path):
+    result = check_source(tmp_path, ONE_CALL + "import time\ndef add(path): return int(time.time() // 3600)\n")
+    assert (result.status, result.finding.reproduction) == (Status.FAILED, Reproduction.CONFIRMED)

@@ -154,6 +154,7 @@ class Frame:
             tuple(self.calls.outcomes),
             symptom.ending if isinstance(symptom, Unfinished) else Ending.FINISHES,
             symptom.correct_values if isinstance(symptom, WrongCall | WrongObservation) else (),
+            symptom.correct_parts if isinstance(symptom, WrongObservation) else (),
         )
         if expectation.is_empty and not obstacle:
             obstacle = "it has no outcome that could be compared with the finding"

@@ -54,6 +54,8 @@ class WrongObservation:
     actual: str | Raised
     """The ``repr`` of the value, or the exception."""
     correct_values: tuple[str, ...] = ()
+    correct_parts: tuple[str, ...] = ()
+    """In place of ``correct_values``, if only one part of the value is known to be wrong."""
 
 
 @dataclass(frozen=True)
@@ -114,7 +116,9 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
         case WrongState(path=path, expected=values) if has_observe and violation.observation:
             expected = " or ".join(values)
             if path:
-                return WrongObservation(f"a state in which {path} is {expected}", violation.observation)
+                return WrongObservation(
+                    f"a state in which {path} is {expected}", violation.observation, correct_parts=values
+                )
             return WrongObservation(expected, violation.observation, values)
         case UnreadableState(error_type=error_type, message=message) if has_observe:
             return WrongObservation("no exception", Raised(error_type, message))

@@ -19,6 +19,7 @@ from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
 from fencepost.gate.reproducer.self_check import in_sandbox, with_self_check, with_temporary_server
+from fencepost.gate.reproducer.stopped_clock import with_stopped_clock
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import CheckReport
@@ -49,6 +50,8 @@ class _Verdict:
     with_server: Sequence[str] = ()
     """As in ``Finding``."""
     is_contradicted: bool = False
+    has_other_numbers: bool = False
+    """Whether the run was wrong, too, and differed from the check only in numbers."""
 
 
 class Confirmer:
@@ -72,7 +75,7 @@ class Confirmer:
         if check.solution:  # as in the mutation tests, which need only the status and must stay fast
             return _with_verdict(result, _Verdict(draft.lines, Reproduction.NOT_RUN, "it imports another solution"))
         if draft not in self._verdicts:
-            self._verdicts[draft] = self._supervise(draft, check)
+            self._verdicts[draft] = self._best_verdict(draft, check)
         verdict = self._verdicts[draft]
         if result.finding:
             finding = replace(
@@ -100,6 +103,15 @@ class Confirmer:
 
     def _python_path(self, draft: Draft) -> list[str]:
         return [directory for directory in self._project_directories if directory in draft.import_roots]
+
+    def _best_verdict(self, draft: Draft, check: Check) -> _Verdict:
+        """Prefer the real clock: a bug that shows on it cannot be an effect of the frozen one."""
+        verdict = self._supervise(draft, check)
+        if verdict.has_other_numbers and (stopped := with_stopped_clock(draft)):
+            second = self._supervise(stopped, check)
+            if second.reproduction is Reproduction.CONFIRMED:
+                return second
+        return verdict
 
     def _supervise(self, draft: Draft, check: Check) -> _Verdict:
         inherited = [entry for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
@@ -172,7 +184,10 @@ class _ConfirmationJob(ChildJob[_Verdict]):
         elif draft.adds_recovery:
             mismatch += "; unlike the check, it lets each open() recover unfinished work"
         is_contradicted = draft.repeats_check_exactly and draft.expectation.is_contradicted_by(outcomes, ending)
-        return _Verdict(code, Reproduction.NOT_SHOWN, mismatch, is_contradicted=is_contradicted)
+        has_other_numbers = draft.expectation.is_wrong_by_other_numbers(outcomes)
+        return _Verdict(
+            code, Reproduction.NOT_SHOWN, mismatch, is_contradicted=is_contradicted, has_other_numbers=has_other_numbers
+        )
 
     def _create_storage(self, scratch: Path) -> str:
         """Return the URL of a new storage, or an empty string for files. The supervisor removes it."""
