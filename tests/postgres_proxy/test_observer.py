@@ -5,6 +5,7 @@ import select
 import signal
 import socket
 import threading
+import time
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -241,3 +242,15 @@ def test_a_malformed_startup_packet_closes_the_connection(data, proxy):
         raw.send(data)
         assert b"C08P01\0" in raw.recv(1000)
         assert raw.recv(1000) == b""
+
+
+@pytest.mark.parametrize("sends_startup", [False, True])
+def test_the_proxy_is_idle_while_a_client_does_not_continue_its_login(sends_startup, proxy, admin):
+    body = b"\0\3\0\0" + f"user\0{admin.info.user}\0database\0{admin.info.dbname}\0\0".encode()
+    with socket.create_connection((proxy.address.host, proxy.address.port), timeout=TIMEOUT_S) as client:
+        if sends_startup:
+            client.sendall((len(body) + 4).to_bytes(4) + body)
+            assert client.recv(99).startswith(b"R")  # the request for the password
+        deadline = time.monotonic() + TIMEOUT_S
+        while proxy.is_busy():
+            assert time.monotonic() < deadline

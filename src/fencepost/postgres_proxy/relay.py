@@ -157,7 +157,7 @@ class ConnectionRelay:
         while True:
             packet = client.parser.next_startup_packet()
             if packet is None:
-                client.wait_for_data()
+                self._wait_during_login()
             elif packet.body in (TLS_REQUEST, GSS_REQUEST):
                 client.send_bytes(b"N")  # this connection does not leave the machine
             else:
@@ -177,7 +177,18 @@ class ConnectionRelay:
                 return greeting
             if authentication_code(message) not in (None, AUTHENTICATION_OK, AUTHENTICATION_SASL_FINAL):
                 session.deliver()
-                session.server.send([session.client.wait_for_message()])
+                while (answer := session.client.next_message()) is None:
+                    self._wait_during_login()
+                session.server.send([answer])
+
+    def _wait_during_login(self) -> None:
+        """Receive more from the client. The session is idle until then: a task cannot go on if its loop has stopped."""
+        client = self.session.client
+        if client.has_ended:
+            raise SessionEnded
+        with self.session.idle():
+            wait_until_readable([client])
+        client.receive()
 
     # Requests
 

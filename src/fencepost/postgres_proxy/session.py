@@ -109,7 +109,7 @@ class ProxySession:
         return bool(poll_socket(self.client.socket, POLL_PEER_CLOSED)) or self.has_terminated or self.is_closed
 
     def is_busy(self) -> bool:
-        """Return whether the client is logging in, has an exchange, or has sent or closed something unnoticed."""
+        """Return whether the client waits for a response, or has sent or closed something unnoticed."""
         # The relay stops being idle before it receives, so in this order nothing is missed.
         has_input = poll_socket(self.client.socket, select.POLLIN)
         return self._is_relayed and bool(has_input or not self._is_idle)

@@ -124,6 +124,11 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
             proxy.raise_observer_error()
         return any(proxy.is_busy() for proxy in self._proxies.running)
 
+    def backends_of_open_clients(self) -> list[int]:
+        """Return the process id of the backend for each connection that this process has open."""
+        sessions = [session for proxy in self._proxies.running for session in proxy.sessions]
+        return [session.backend_pid for session in sessions if not session.client_has_left()]
+
     # The observer of the proxy
 
     def connecting(self, session: ProxySession) -> None:

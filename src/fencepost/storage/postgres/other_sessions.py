@@ -22,9 +22,9 @@ def other_sessions(database: str | None = None, *, only_busy: bool = False) -> s
     return f"FROM pg_stat_activity WHERE {' AND '.join(conditions)}"
 
 
-def has_sessions(query: Query, database: str, *, only_busy: bool) -> bool:
-    """Return whether another client is connected."""
-    return bool(query(f"SELECT 1 {other_sessions(database, only_busy=only_busy)}"))
+def backends_of(query: Query, database: str, *, only_busy: bool) -> set[int]:
+    """Return the process ids of the backends of other clients."""
+    return {pid for (pid,) in query(f"SELECT pid {other_sessions(database, only_busy=only_busy)}")}
 
 
 def terminate_sessions(query: Query, database: str, *, only_busy: bool) -> None:
