@@ -5,13 +5,17 @@ model.
 """
 
 import contextlib
+import faulthandler
 import mmap
 import signal
 import threading
 from collections.abc import Iterator
+from typing import IO
 
 HANG_SIGNAL = signal.SIGUSR1
 """The supervisor sends this when a call hangs: the check then reports the call and exits."""
+STALL_SIGNAL = signal.SIGUSR2
+"""The supervisor sends this when a check hangs elsewhere: it then writes down the stacks of its threads, and dies."""
 
 # A runner runs one job at a time, so whatever its forks do is progress of that job. That includes the baseline of an
 # inferred model. Only a change of the count matters, so it needs no lock.
@@ -26,6 +30,11 @@ def heartbeat() -> None:
 def heartbeat_count() -> int:
     """Return a number that changes with each heartbeat of this process or of one of its forks."""
     return _heartbeats[0]
+
+
+def write_stacks_on_stall(file: IO[str]) -> None:
+    """Handle ``STALL_SIGNAL``. Unlike a handler in Python, this also works if a thread hangs in C, or holds the GIL."""
+    faulthandler.register(STALL_SIGNAL, file, all_threads=True, chain=True)
 
 
 @contextlib.contextmanager

@@ -5,13 +5,13 @@ import signal
 from dataclasses import dataclass, field
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import NoReturn, Protocol
+from typing import IO, NoReturn, Protocol
 
 from fencepost.base.text import secret_variables
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import confine_to
-from fencepost.gate.engine.hangs import HANG_SIGNAL
+from fencepost.gate.engine.hangs import HANG_SIGNAL, write_stacks_on_stall
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.stats import Stats
 
@@ -62,7 +62,7 @@ class ChildJob[OutcomeT](Protocol):
         return Hang(activity)
 
 
-def run_job(job: ChildJob[object], scratch: Path, activity: ActivityMonitor, pipe: Connection) -> None:
+def run_job(job: ChildJob[object], scratch: Path, activity: ActivityMonitor, stacks: IO[str], pipe: Connection) -> None:
     """Run a job and send its outcome. If the job raises an exception, ``Fork`` sends the exception instead."""
     os.setpgid(0, 0)  # a new process group, which the supervisor can kill as a whole and Ctrl-C does not reach
     confine_to(scratch)
@@ -74,6 +74,7 @@ def run_job(job: ChildJob[object], scratch: Path, activity: ActivityMonitor, pip
         os._exit(0)  # skip all cleanup, which could hang as well
 
     signal.signal(HANG_SIGNAL, report_hang)
+    write_stacks_on_stall(stacks)
     try:
         outcome = job.run(workspace)
     finally:

@@ -2,16 +2,17 @@
 
 import os
 import signal
+import tempfile
 from dataclasses import dataclass
 from functools import partial
-from typing import cast
+from typing import IO, cast
 
 from fencepost.base.host.orphans import Reaper
 from fencepost.base.host.process_trees import signal_process_group
-from fencepost.base.text import add_secret_value
+from fencepost.base.text import add_secret_value, printable_lines
 from fencepost.gate.engine.activity import Activity, ActivityMonitor
 from fencepost.gate.engine.fork import Fork
-from fencepost.gate.engine.hangs import HANG_SIGNAL, heartbeat_count
+from fencepost.gate.engine.hangs import HANG_SIGNAL, STALL_SIGNAL, heartbeat_count
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.runner.child import ChildJob, Hang, SecretValues, run_job
 from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
@@ -45,6 +46,8 @@ class StalledChild:
     """The child was killed, because it made no progress for this long."""
 
     seconds: float
+    stacks: list[str]
+    """The lines that show where each of its threads stood."""
 
 
 class Supervisor:
@@ -56,11 +59,11 @@ class Supervisor:
 
     def run[OutcomeT](self, job: ChildJob[OutcomeT], limits: TimeLimits) -> OutcomeT | Hang | Exit | StalledChild:
         """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
-        with scratch_directory() as scratch:
+        with scratch_directory() as scratch, tempfile.TemporaryFile("a+", encoding="utf-8", errors="replace") as stacks:
             activity = ActivityMonitor()
-            child = Fork(partial(run_job, job, scratch, activity))
+            child = Fork(partial(run_job, job, scratch, activity, stacks))
             try:
-                return cast("OutcomeT | Hang | Exit | StalledChild", _watch(child, activity, limits))
+                return cast("OutcomeT | Hang | Exit | StalledChild", _watch(child, activity, limits, stacks))
             finally:
                 signal_process_group(signal.SIGKILL, child.pid)
                 child.kill()
@@ -72,7 +75,7 @@ class Supervisor:
         self._reaper.kill_all(except_children=self._environment.resources.services)
 
 
-def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits) -> object:
+def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits, stacks: IO[str]) -> object:
     """Wait for the child's message, and signal the child if a call hangs."""
     stopwatch = Stopwatch(child.pid)
     elapsed_s = 0.0
@@ -100,4 +103,11 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits) -> object:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
             kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)
-    return hang or StalledChild(limits.stall_s)
+    return hang or StalledChild(limits.stall_s, _last_stacks(child, stacks))
+
+
+def _last_stacks(child: Fork, stacks: IO[str]) -> list[str]:
+    os.kill(child.pid, STALL_SIGNAL)
+    child.pipe.poll(HANG_REPORT_S)  # its death closes the pipe
+    stacks.seek(0)
+    return printable_lines(stacks.read().splitlines())

@@ -314,7 +314,7 @@ class WorkerSuite(Suite):
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return reporting_failed(error, check, self._target.name)
         if isinstance(ending, StalledChild):
-            return endings.killed_at_limit(ending.seconds)
+            return replace(endings.killed_at_limit(ending.seconds), reproducer=ending.stacks)
         if isinstance(ending, Exit | Hang):
             return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)
         return ending
