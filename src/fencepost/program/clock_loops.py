@@ -23,6 +23,8 @@ READINGS_WITHOUT_EVIDENCE = 1_000_000
 SAMPLE_INTERVAL = 7
 """A look at every stack would slow a batch down. This is a prime, so that each reading of a round gets its turn."""
 
+OVERSLEEP_S = 0.0001
+"""A real wait lasts a little longer than its timeout, and code may rely on that, as in ``elapsed > timeout``."""
 CREEP_S = 0.001
 CREEP_SHARE = 0.1
 """A long wait proceeds in steps of this share of its length so far. Five seconds then take 75 rounds."""

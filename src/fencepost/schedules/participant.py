@@ -38,6 +38,7 @@ class Participant:
     awaited: Footprint = frozenset()
     """What the request for which it waits has touched."""
     can_time_out: bool = False
+    timeout_s: float = 0
     sleep: Sleep | None = None
     session: int = 0
     blockers: frozenset[int] = frozenset()
@@ -83,6 +84,7 @@ class Participant:
                 self.wait = Wait.FOR_LOCK
                 self.awaited = frozenset(stop.work.accesses)
                 self.can_time_out = stop.can_time_out
+                self.timeout_s = stop.timeout_s
             case InServer():
                 self.wait = Wait.IN_SERVER
                 self.awaited = frozenset(stop.work.accesses)

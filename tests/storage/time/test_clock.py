@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from fencepost.program.clock_loops import OVERSLEEP_S
 from fencepost.storage.interception.failpoints import on_blocked
 from fencepost.storage.time.clock import START
 from fencepost.storage.time.running_calls import Peers
@@ -55,7 +56,7 @@ def test_a_skipped_sleep_advances_the_clock_and_reports_the_call_as_blocked(cloc
     reports = []
     with clock.skipping_sleeps(0), on_blocked(lambda: reports.append("blocked")):
         time.sleep(HOUR_S)
-    assert time.time() == START + HOUR_S
+    assert time.time() == START + HOUR_S + OVERSLEEP_S
     assert reports == ["blocked"]
 
 
@@ -75,7 +76,7 @@ def test_async_sleeps_are_skipped_only_in_the_given_task(clock):
 
     with clock.skipping_sleeps(0):
         asyncio.run(call())
-    assert time.time() == START + HOUR_S
+    assert time.time() == START + HOUR_S + OVERSLEEP_S
 
 
 @pytest.mark.usefixtures("instruments")

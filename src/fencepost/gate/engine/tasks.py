@@ -149,7 +149,7 @@ class TaskRunner:
         )
         clock = self._target.instruments.clock
         running = self._activity.running(str(operation.call), on_reused_handle=handles.are_reused)
-        with self._call_log.during(pending), running, closing(recording), clock.keeping_sleeps():
+        with self._call_log.during(pending), running, closing(recording), clock.keeping_sleeps(is_operation=True):
             # A task that waits may be waiting for a lock, which a paused client must then release.
             outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
 
@@ -160,7 +160,9 @@ class TaskRunner:
         unrelated = sys.exception()
         clock = self._target.instruments.clock
         clock.advance(TIME_BETWEEN_CALLS_S)
+        clock.note_call_task(asyncio.current_task())
         handover = Handover(clock) if has_rivals else None  # in a crowd, the clock moves by itself
+        started = clock.now()
         begin_call()
         recording.start()
         try:
@@ -173,7 +175,7 @@ class TaskRunner:
             result = model_result(self._target, call, returned, tickets)
         finally:
             recording.end()
-        return Operation(call, result, trace=recording.trace)
+        return Operation(call, result, trace=recording.trace, seconds=max(0, round(clock.now() - started, 1)))
 
 
 def _not_started(call: Call) -> Operation:

@@ -9,7 +9,7 @@ from abc import ABC, abstractmethod
 
 from fencepost.drivers.resp import RedisCommand
 from fencepost.storage.redis.connection import AdminConnection, RedisError
-from fencepost.storage.redis.timeouts import NO_TIMEOUT, STREAM_READS, timeout_index
+from fencepost.storage.redis.timeouts import NO_TIMEOUT, STREAM_READS, timeout_index, timeout_s_of
 
 _VALID_TIMEOUT = re.compile(rb"(\d+\.?\d*|\.\d+)(e[-+]?\d+)?")
 _MOVES = (b"BLMOVE", b"BRPOPLPUSH")  # their second key is the destination
@@ -21,6 +21,7 @@ class BlockingCommand(ABC):
     def __init__(self, command: RedisCommand, timeout_index: int, keys: list[bytes]) -> None:
         self.keys = keys
         self.can_time_out = not NO_TIMEOUT.fullmatch(command[timeout_index])
+        self.timeout_s = timeout_s_of(command)
         self._command = list(command)
         self._timeout_index = timeout_index
 

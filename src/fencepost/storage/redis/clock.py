@@ -147,6 +147,15 @@ class ClockSync:
             self._freeze(self._server_clock, is_exact=is_exact)
 
     @property
+    def can_pass_timeout(self) -> bool:
+        """Whether the server's clock can be set, and a call waits for the code that is running."""
+        return self._server_clock is not None and self._python_clock.is_awaited_by_call
+
+    def pass_timeout(self, timeout_s: float, passed_s: float = 0) -> None:
+        """Let a blocking command's timeout pass. The server ends it only in the following millisecond."""
+        self._python_clock.pass_timeout(timeout_s + TICK_NS / 1e9, passed_s)
+
+    @property
     def _is_running(self) -> bool:
         """Whether Python's clock runs, as it does while several processes make calls at once."""
         return self._python_clock.running_offset_ns() is not None

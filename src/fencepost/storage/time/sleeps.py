@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from fencepost.base.call_sites import CallStack
-from fencepost.program.clock_loops import CREEP_S, MAX_STRETCHED_S, ClockReadings, creep_s, is_in_loop
+from fencepost.program.clock_loops import CREEP_S, MAX_STRETCHED_S, OVERSLEEP_S, ClockReadings, creep_s, is_in_loop
 from fencepost.storage.time.running_calls import Peers
 
 SHORT_SLEEP_S = 0.01  # the most that a sleep lasts while its call waits for somebody else
@@ -50,6 +50,8 @@ class SleepPlan:
     real_s: float
     is_waiting: bool
     moves_monotonic_clocks: bool
+    has_running_rivals: bool = False
+    """Whether other processes are in calls meanwhile. Their deadlines must not come sooner because of this sleep."""
 
 
 @dataclass(kw_only=True)
@@ -71,7 +73,13 @@ class Sleeper:
         """Decide on the next sleep."""
         if seconds > 0:  # this moves the clock, so it need not creep
             self.readings = ClockReadings()
-        return self._plan(seconds, line, company)
+            seconds += OVERSLEEP_S
+        sleep = self._plan(seconds, line, company)
+        if sleep.is_waiting or is_in_loop(line):
+            return sleep
+        # A single sleep does not poll for the others, so it lasts its whole time on every clock.
+        has_running_rivals = company.rivals is not Peers.NONE and not company.takes_turns
+        return replace(sleep, moves_monotonic_clocks=True, has_running_rivals=has_running_rivals)
 
     def plan_creep(self, line: CallStack, company: Company) -> SleepPlan:
         """Decide on the sleep that stands in for a round of a loop that waits for the clock."""

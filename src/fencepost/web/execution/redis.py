@@ -247,11 +247,16 @@ def _receive(connection: socket.socket, commands: list[RedisCommand]) -> bytes:
 class _NoClock:
     """A server clock that does nothing. No key expires, so the time does not matter."""
 
+    can_pass_timeout = False
+
     def sync(self) -> None:
         pass
 
     def sending(self, *_: object) -> AbstractContextManager[None]:
         return nullcontext()
+
+    def pass_timeout(self, *_: object) -> None:
+        pass
 
 
 class _ReplayBackend(RedisBackend):

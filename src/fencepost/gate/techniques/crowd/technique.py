@@ -8,12 +8,12 @@ ends, so a long history is no harder to check than a short one.
 import asyncio
 import contextlib
 import math
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing.connection import Connection
 
+from fencepost.base.host.idle import real_sleep
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.building_blocks.forked_calls import die_at, receive_operation, send_outcome
 from fencepost.gate.building_blocks.rivals import have_overlapped
@@ -141,7 +141,7 @@ def _make_call(session: Session, order: _MakeCall, pipe: Connection) -> Operatio
     def pause_or_die(failpoint: Failpoint) -> None:
         if order.is_killed:
             die_at(failpoint, pipe, trace)
-        time.sleep(PAUSE_S)
+        real_sleep(PAUSE_S)  # a skipped sleep would count as one of the call, whose next wait would look like polling
 
     with at_failpoint(order.failpoint, pause_or_die):
         return session.invoker.call(call, trace=trace)
