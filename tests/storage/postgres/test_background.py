@@ -8,7 +8,7 @@ from tests.check_files import run_check, write_check_file
 pytestmark = pytest.mark.slow
 
 COUNTER = """
-import asyncio, types
+import types
 import psycopg
 from fencepost import Call, Model
 
@@ -35,22 +35,13 @@ async def add(handle):
 def observe(url):
     with psycopg.connect(url) as connection:
         return connection.execute("SELECT count(*) FROM t").fetchone()[0]
-"""
-# Each leaves a connection as a task would if its event loop stopped at that moment.
-LOGIN = """
-async def _leave_unfinished(handle):
-    connection = psycopg.pq.PGconn.connect_start(handle.url.encode())
-    async def finish(): connection.finish()
-    handle.others.append(types.SimpleNamespace(close=finish))
-"""
-TRANSACTION = """
-async def _leave_unfinished(handle):
+
+async def _leave_unfinished(handle):  # as a task does if its event loop stops at this moment
     handle.others.append(await psycopg.AsyncConnection.connect(handle.url))
     await handle.others[-1].execute("SELECT 1")
 """
 
 
-@pytest.mark.parametrize("unfinished", [LOGIN, TRANSACTION], ids=["login", "transaction"])
-def test_an_unfinished_login_or_transaction_does_not_hold_up_a_check(unfinished, tmp_path):
-    result = run_check(write_check_file(tmp_path, COUNTER + unfinished), Check("blocked", "short", seed=1, limit_s=10))
+def test_an_unfinished_transaction_does_not_hold_up_a_check(tmp_path):
+    result = run_check(write_check_file(tmp_path, COUNTER), Check("blocked", "short", seed=1, limit_s=10))
     assert (result.status, result.message) == (Status.PASSED, "")

@@ -20,7 +20,7 @@ def open(url): return redis.Redis.from_url(url)
 def put(client): client.rpush("places", 1)
 def take(client):
     began = {clock}
-    return "taken" if client.blpop("places", timeout=5) else {clock} - began > 5
+    return "taken" if client.blpop("places", timeout=5) else ({clock} - began > 4, {clock} - began > 5)
 """
 MEASURES_ITS_WAIT_IN_A_TASK = (
     MEASURES_ITS_WAIT.replace("time, redis", "asyncio, time, redis.asyncio")

@@ -15,7 +15,7 @@ from fencepost.storage.time.running_calls import Peers
 
 pytestmark = pytest.mark.unit
 
-TIMEOUT_S = 0.005
+TIMEOUT_S = 2**-7  # a float holds it exactly, also as a part of a timestamp
 HOUR_S = 3600
 
 
