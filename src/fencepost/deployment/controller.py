@@ -31,6 +31,8 @@ STARTUP_TIMEOUT_S = 20  # enough to import a large framework on a busy machine
 DEFAULT_SETTLE_S = 6  # a correct worker may look for abandoned jobs only every few seconds
 DEPLOYMENT_POLL_S = 0.05
 JOB_DURATION_S = 0.3  # a real job takes time, during which the worker's other threads and processes continue
+LULL_S = 0.02  # a worker that sends no statement for this long is taken to be between two rounds of polling
+MAX_LULL_ATTEMPTS = 25
 
 
 class ReachedFailpoint(NamedTuple):
@@ -42,11 +44,14 @@ class ReachedFailpoint(NamedTuple):
     sender: bytes
     failures: int = 0  # how many attempts at a job have failed before
     is_doomed: bool = False  # whether this is the start of an attempt that fails
+    follows_delay: bool = False  # whether ``end_delay`` has been called; ``occurrence`` counts from there
 
     @property
     def name(self) -> str:
         """The name by which a check refers to it, such as "COMMIT #2" or "COMMIT #1 after failure 2"."""
         name = f"{self.report.label} #{self.occurrence}"
+        if self.follows_delay:
+            name += " after the delay"
         return f"{name} after failure {self.failures}" if self.failures else name
 
 
@@ -55,6 +60,13 @@ class PausedWorker(NamedTuple):
 
     process: psutil.Popen
     failpoint: ReachedFailpoint
+
+
+class DelayPhases(NamedTuple):
+    """How the delay of the jobs passes: the first worker runs while none is due, and is suspended until all are."""
+
+    lead_s: float
+    pass_rest: Callable[[], object]
 
 
 class DeploymentClock:
@@ -110,6 +122,7 @@ class Deployment:
         self._times_reached: Counter[str] = Counter()  # by label
         self._pauses_at: Callable[[ReachedFailpoint], bool] | None = None  # only within ``run_until``
         self._paused_at: ReachedFailpoint | None = None
+        self._has_delay_ended = False
         self._held_jobs: list[ReachedFailpoint] | None = None  # a list only within ``start_together``
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.bind(str(launcher.directory / DEPLOYMENT_SOCKET))
@@ -182,6 +195,7 @@ class Deployment:
         timeout_s: float = STARTUP_TIMEOUT_S,
         job_s: float = JOB_DURATION_S,
         backoffs_s: Sequence[float] = (),
+        delay: DelayPhases | None = None,
     ) -> PausedWorker | None:
         """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there.
 
@@ -193,17 +207,39 @@ class Deployment:
         def is_wanted(reached: ReachedFailpoint) -> bool:
             return reached.name == failpoint
 
+        reached = None
+        if delay and not (reached := self.run_until(is_wanted, delay.lead_s, worker)):
+            self.end_delay(worker, delay)
         for backoff_s in backoffs_s:
-            if reached := self.run_until(is_wanted, self._settle_s, worker):
+            if reached := reached or self.run_until(is_wanted, self._settle_s, worker):
                 break
             self.clock.leap(backoff_s)
-        else:
-            reached = self.run_until(is_wanted, timeout_s, worker)
+        reached = reached or self.run_until(is_wanted, timeout_s, worker)
         if reached is None:
             return None
         if reached.report.kind is WorkerFailpointKind.JOB_START:
             self.wait(job_s)
         return PausedWorker(worker, reached)
+
+    def end_delay(
+        self, worker: psutil.Popen, delay: DelayPhases, observer: Callable[[ReachedFailpoint], None] | None = None
+    ) -> None:
+        """Suspend the worker until its jobs are due, and count its failpoints anew.
+
+        This waits for a lull. In the middle of a round of polling, the worker would still use the earlier time.
+        """
+        for _ in range(MAX_LULL_ATTEMPTS):
+            reports = self._times_reached.total()
+            self._serve(LULL_S, observer)
+            if worker.poll() is not None:
+                break
+            if self._times_reached.total() == reports and worker.status() != psutil.STATUS_RUNNING:
+                break
+        signal_process_tree(signal.SIGSTOP, worker)
+        delay.pass_rest()
+        self._times_reached.clear()
+        self._has_delay_ended = True
+        signal_process_tree(signal.SIGCONT, worker)
 
     def run_until(
         self, pauses_at: Callable[[ReachedFailpoint], bool], timeout_s: float, worker: psutil.Popen
@@ -315,4 +351,5 @@ class Deployment:
                 self._failures_due[report.job] -= 1
         if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
             self.completions[report.job] += 1
-        return ReachedFailpoint(report, self._times_reached[report.label], address, self.failures.total(), is_doomed)
+        occurrence = self._times_reached[report.label]
+        return ReachedFailpoint(report, occurrence, address, self.failures.total(), is_doomed, self._has_delay_ended)

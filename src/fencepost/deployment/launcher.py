@@ -5,7 +5,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 import psutil
@@ -20,6 +20,7 @@ class Launcher:
     ``directory`` receives the logs. It must hold a ``sitecustomize.py``, which every Python process of the deployment
     imports at startup. That module must import the check file as ``module``, and export ``run_worker`` and
     ``put_jobs``. ``command`` starts a worker; if it is empty, the function ``worker`` of the check file is called.
+    For ``values``, see ``put_jobs``.
     """
 
     def __init__(
@@ -30,6 +31,7 @@ class Launcher:
         *,
         working_directory: Path | None = None,
         environment: Callable[[], dict[str, str]] = os.environ.copy,
+        values: Mapping[str, Mapping[str, int]] | None = None,
     ) -> None:
         self.directory = directory
         self.processes: list[psutil.Popen] = []
@@ -38,6 +40,7 @@ class Launcher:
         self._command = command
         self._working_directory = working_directory or directory
         self._environment = environment
+        self._values = values or {}
 
     def start_worker(self) -> psutil.Popen:
         """Resume a worker on standby if there is one, or else start a new one."""
@@ -55,7 +58,8 @@ class Launcher:
 
     def spawn_producer(self, jobs: Sequence[str], *, is_first: bool = True) -> psutil.Popen:
         """Start a process that enqueues these jobs and exits. The first producer also sets up the storage."""
-        return self._spawn(self._python_calling(f"put_jobs({self._module!r}, {list(jobs)!r}, is_first={is_first})"))
+        values = {job: dict(self._values.get(job, {})) for job in jobs}
+        return self._spawn(self._python_calling(f"put_jobs({self._module!r}, {values!r}, is_first={is_first})"))
 
     def log_path(self, process: psutil.Popen) -> Path:
         """Return the file that receives the output of this process."""

@@ -1,12 +1,17 @@
 """The faults that can be injected into a worker that is paused at a failpoint. Most also start a successor."""
 
 import signal
-from collections.abc import Callable
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+
+import psutil
 
 from fencepost.base.host.process_trees import descendants_of
 from fencepost.deployment.controller import (
     DEFAULT_SETTLE_S,
     STARTUP_TIMEOUT_S,
+    DelayPhases,
     Deployment,
     PausedWorker,
     ReachedFailpoint,
@@ -17,6 +22,11 @@ STOP_GRACE_S = 10  # Docker kills a container this long after SIGTERM; Kubernete
 SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal handler
 CHILD_JOB_S = 2  # how long the job of a child process lasts after a stop signal, so that its parent must wait for it
 BRIEF_S = 0.5  # enough to act on a read, and less than a back-off
+
+
+def real_delay(lead_s: float, rest_s: float) -> DelayPhases:
+    """Return the phases of a delay that passes in real time, and so by the clock of a server as well."""
+    return DelayPhases(lead_s, lambda: time.sleep(rest_s))
 
 
 def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
@@ -179,6 +189,48 @@ def enqueue_meanwhile(deployment: Deployment, worker: PausedWorker, job: str, ti
     deployment.wait_for_exit(producer, timeout_s)  # it may be waiting for a lock of the worker
     deployment.resume(worker.failpoint)
     return deployment.await_producer(producer)
+
+
+def put_until(deployment: Deployment, job: str, pauses_at: Callable[[ReachedFailpoint], bool]) -> PausedWorker | None:
+    """Let a new producer run to the first such failpoint. Its failpoints are counted apart from the workers'."""
+    times_reached: Counter[str] = Counter()
+
+    def is_wanted(reached: ReachedFailpoint) -> bool:
+        if reached.report.pid != producer.pid:
+            return False
+        times_reached[reached.report.label] += 1
+        return pauses_at(ReachedFailpoint(reached.report, times_reached[reached.report.label], reached.sender))
+
+    deployment.board.reports_statements = True
+    producer = deployment.start_producer([job])
+    reached = deployment.run_until(is_wanted, STARTUP_TIMEOUT_S, producer)
+    deployment.board.reports_statements = False
+    if reached is None:
+        return None
+    return PausedWorker(producer, ReachedFailpoint(reached.report, times_reached[reached.report.label], reached.sender))
+
+
+def pause_producer(deployment: Deployment, job: str, failpoint: str) -> PausedWorker | None:
+    """Begin to enqueue a job, and suspend its producer at the failpoint of this name, until ``wake_worker``."""
+    producer = put_until(deployment, job, lambda reached: reached.name == failpoint)
+    if producer:
+        deployment.signal_worker(producer.process, signal.SIGSTOP)
+    return producer
+
+
+def overtake_producer(
+    deployment: Deployment, worker: psutil.Popen, producer: PausedWorker, jobs: Sequence[str], pause_s: float
+) -> None:
+    """Enqueue these jobs, and wake the producer once they have run or the time is up. Raise if a ``put`` fails."""
+    rival = deployment.start_producer(jobs)
+    deployment.wait_for_exit(rival, pause_s)  # it may be waiting for a lock of the producer
+    if rival.poll() == 0:
+        if worker.poll() is not None:  # it has found no job
+            deployment.start_worker()
+        deployment.wait(pause_s, lambda: any(deployment.completions[job] for job in jobs))
+    wake_worker(deployment, producer)
+    if not (deployment.await_producer(producer.process) and deployment.await_producer(rival)):
+        raise RuntimeError("put() has failed, so its job need not run")
 
 
 def outlast_lease(deployment: Deployment, worker: PausedWorker, job_s: float) -> None:

@@ -22,12 +22,15 @@ from fencepost.gate.runner.supervisor import Exit, StalledChild, Supervisor, Tim
 from fencepost.gate.stats import Stat, Stats
 from fencepost.gate.workers import checks, gaps, messages, samples
 from fencepost.gate.workers.backlog import check_backlog
-from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline, observe_listener
+from fencepost.gate.workers.baseline import WorkerBaseline, observe_baseline, observe_choice, observe_listener
+from fencepost.gate.workers.choices import Choice, parts_of_choices
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import RAISED, TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.gaps import Gap, Unchecked
+from fencepost.gate.workers.long_delay import check_long_delay
+from fencepost.gate.workers.offers import choices_of
 from fencepost.gate.workers.results import Sample, learn_results
 from fencepost.gate.workers.retries import MAX_ATTEMPTS, Retries, observe_retries
 from fencepost.gate.workers.run import FEW_JOBS
@@ -107,6 +110,7 @@ class WorkerSuite(Suite):
             post(Topic.ADVICE, messages.unread_files(target.path, self._baseline.unread_files))
         for technique in checks.promised_in_vain(target.config, self._baseline):
             gaps.technique_without_checks(technique).post(target.path)
+        self._choices = self._observe_choices()
         # Learning these takes seconds, so that waits for the first need.
         self._retries: Retries | Result | None = None
         self._knows_results = False
@@ -115,16 +119,22 @@ class WorkerSuite(Suite):
     def describe(self) -> Ready:
         parts = checks.parts_by_technique(self._baseline)
         ranks = {}
-        for technique, names in parts.items():
-            for turn, part in enumerate(names):
-                # A missing fence is the likeliest bug. Then the techniques take turns, beginning with ``STOPPED``,
-                # since every worker gets stopped in production.
-                check = Check(technique, part)
-                takes_long = technique == WorkerEvent.SLOW or checks.has_failing_job(check)
-                ranks[check] = (check != checks.STALE_FAILURE, takes_long, turn, technique != WorkerEvent.STOPPED)
+        for value, parts_with_value in {"": parts, **parts_of_choices(self._baseline, self._choices)}.items():
+            for technique, names in parts_with_value.items():
+                for turn, part in enumerate(names):
+                    # A missing fence is the likeliest bug. Then the techniques take turns, beginning with ``STOPPED``,
+                    # since every worker gets stopped in production.
+                    check = Check(technique, part, value=value)
+                    takes_long = technique == WorkerEvent.SLOW or checks.has_failing_job(check)
+                    ranks[check] = (check != checks.STALE_FAILURE, takes_long, turn, technique != WorkerEvent.STOPPED)
         return Ready(
             checks=sorted(ranks, key=ranks.__getitem__),
-            extra_checks=[Check(event.value, part) for event in WorkerEvent for part in self._baseline.all_parts()],
+            extra_checks=[
+                Check(event.value, part, value=value)
+                for value in ("", *self._choices)
+                for event in WorkerEvent
+                for part in self._choice(value).baseline.all_parts()
+            ],
             techniques={name: TechniqueInfo(messages.SUMMARIES[name], in_chaos=True) for name in parts},
         )
 
@@ -146,14 +156,36 @@ class WorkerSuite(Suite):
                 return other
         raise ConfigError(first.message)
 
+    def _observe_choices(self) -> dict[str, Choice]:
+        """Run the worker once with each choice of offered values. Return the choices by their labels."""
+        usual = self._baseline
+        choices = {}
+        for chosen in choices_of(self._target.values):
+            target = self._target.choosing(chosen)
+            label = target.values.label
+            check = Check("baseline", part="", value=label)
+            baseline = usual if usual.only_listens else self._supervise(partial(observe_choice, target, usual), check)
+            if isinstance(baseline, Result):
+                if baseline.status is not Status.SKIPPED:  # which has left its own gap
+                    error = baseline.message.removeprefix(f"{target.path.name}: ")
+                    gaps.value_not_checked(label, error).post(target.path)
+                # The checks of ``enqueued`` can still tell what becomes of such a job.
+                baseline = replace(usual, failpoints=(), duplicate=None, only_listens=True)
+            choices[label] = Choice(target, baseline)
+        return choices
+
+    def _choice(self, value: str) -> Choice:
+        return self._choices[value] if value else Choice(self._target, self._baseline)
+
     def _check(self, check: Check) -> Result | _Failure:
-        duplicate = self._baseline.duplicate
+        target, baseline = self._choice(check.value)
+        duplicate = baseline.duplicate
         if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
             return self._run_trials(check, [lambda _scratch: duplicate], Stats())
         if check.technique == WorkerEvent.ENQUEUED:
-            trial = checks.trial_of_arrival(self._target, self._baseline, check.part)
+            trial = checks.trial_of_arrival(target, baseline, check.part)
             return self._run_trials(check, [trial], Stats({ARRIVALS: 1}))
-        if self._baseline.only_listens:
+        if baseline.only_listens:
             return self._skip(gaps.ONLY_LISTENS)
         if checks.needs_results(check):
             if not self._knows_results and (error := self._learn_results(check)):
@@ -166,20 +198,24 @@ class WorkerSuite(Suite):
             return self._supervise(partial(self._check_together, check), check)
         if check.technique == WorkerEvent.SLOW:
             return self._supervise(partial(self._check_slow, check), check)
-        trials = checks.trials_at_failpoint(self._target, self._baseline, WorkerEvent(check.technique), check.part)
+        trials = checks.trials_at_failpoint(*self._choice(check.value), WorkerEvent(check.technique), check.part)
         return self._run_trials(check, trials, Stats({INJECTED_FAULTS: 1}))
 
     def _check_together(self, check: Check, scratch: Path) -> Result | _Failure:
+        target, baseline = self._choice(check.value)
         if check.part == checks.BACKLOG:
-            evidence = check_backlog(self._target, self._baseline, scratch)
+            evidence = check_backlog(target, baseline, scratch)
+            jobs = FEW_JOBS
+        elif check.part == checks.LONG_DELAY:
+            evidence = check_long_delay(target, baseline, scratch)
             jobs = FEW_JOBS
         else:
-            evidence = check_together(self._target, self._baseline, scratch)
-            jobs = tuple(concurrent_jobs(self._baseline))
+            evidence = check_together(target, baseline, scratch)
+            jobs = tuple(concurrent_jobs(baseline))
         return _outcome(evidence, Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(jobs)}))
 
     def _check_slow(self, check: Check, scratch: Path) -> Result | _Failure:
-        evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
+        evidence, held_s = check_slow(*self._choice(check.value), scratch, check.part, check.effort)
         return _outcome(evidence, Stats({SLOW_JOB_SECONDS: math.ceil(held_s)}))
 
     def _learn_retries(self, check: Check) -> Retries | Result:
@@ -280,7 +316,8 @@ class WorkerSuite(Suite):
         return reproducer.lines, script, self._confirm(failure.diagnostic, reproducer, script, check)
 
     def _write(self, failure: _Failure) -> tuple[Reproducer, list[str]]:
-        reproducer = write_reproducer(self._target, self._baseline.traits, failure.evidence, failure.diagnostic.message)
+        target, baseline = self._choice(failure.evidence.offer.values.label)
+        reproducer = write_reproducer(target, baseline.traits, failure.evidence, failure.diagnostic.message)
         return reproducer, standalone(reproducer.lines)
 
     def _confirm(self, diagnostic: Diagnostic, reproducer: Reproducer, script: list[str], check: Check) -> Confirmation:

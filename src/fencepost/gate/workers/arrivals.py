@@ -42,7 +42,7 @@ def check_early_jobs(target: WorkerTarget, baseline: WorkerBaseline, directory: 
     with start_run(target, directory, FEW_JOBS, target.config.guarantees[ENQUEUED], baseline.traits) as run:
         run.arrival = Arrival.EARLY
         worker = run.deployment.start_worker()
-        evidence = _judge(run, FEW_JOBS, [worker], fault=None)
+        evidence = judge_arrivals(run, FEW_JOBS, [worker], fault=None)
     if evidence is None and not run.incomplete_job() and run.guarantee.forbids_loss:
         gaps.LOST_IN_FIRST_RUN.post(target.path)
     return evidence
@@ -57,9 +57,10 @@ def check_idle_workers(target: WorkerTarget, baseline: WorkerBaseline, directory
         if _have_exited(workers):
             raise NotApplicable(messages.NEVER_IDLE)
         run.later_jobs = [job for job in concurrent_jobs(baseline) if job != SPARE_JOB]
-        if not run.deployment.put_more(*run.later_jobs):
-            raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
-        return _judge(run, run.later_jobs, workers, fault=None)
+        with run.delay.enqueuing():
+            if not run.deployment.put_more(*run.later_jobs):
+                raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
+        return judge_arrivals(run, run.later_jobs, workers, fault=None)
 
 
 def check_arrival(target: WorkerTarget, baseline: WorkerBaseline, directory: Path, part: str) -> WorkerEvidence | None:
@@ -69,12 +70,14 @@ def check_arrival(target: WorkerTarget, baseline: WorkerBaseline, directory: Pat
         run.arrival = Arrival.AT_FAILPOINT
         worker = run.start_paused(ENQUEUED, part)
         run.later_jobs = NEW_JOBS[:1]
-        if not worker_events.enqueue_meanwhile(run.deployment, worker, NEW_JOBS[0], run.traits.settle_s):
+        with run.delay.enqueuing():
+            is_enqueued = worker_events.enqueue_meanwhile(run.deployment, worker, NEW_JOBS[0], run.traits.settle_s)
+        if not is_enqueued:
             if run.deployment.put_more(SPARE_JOB):
                 raise NotApplicable(messages.PRODUCER_IS_LOCKED_OUT)
             raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
         # The pause for the producer may have cost an earlier job its lease, so only the new one is judged.
-        return _judge(run, run.later_jobs, [worker.process], WorkerFault(ENQUEUED, worker.failpoint))
+        return judge_arrivals(run, run.later_jobs, [worker.process], WorkerFault(ENQUEUED, worker.failpoint))
 
 
 def _require_second_producer(baseline: WorkerBaseline) -> None:
@@ -82,13 +85,15 @@ def _require_second_producer(baseline: WorkerBaseline) -> None:
         raise Unchecked(gaps.CANNOT_IMPORT_AGAIN)
 
 
-def _judge(
+def judge_arrivals(
     run: WorkerRun, jobs: Sequence[str], workers: Sequence[psutil.Popen], fault: WorkerFault | None
 ) -> WorkerEvidence | None:
+    """Return the evidence if one of the jobs runs twice, or does not run although one of the workers stays alive."""
+    counts_duplicates = run.wait_until_due()
     job = _ignored_job(run, jobs, workers)
     if job is None:
         run.deployment.wait(run.traits.quiet_s, lambda: run.repeated_job(jobs) is not None)
-    if repeated := run.repeated_job(jobs):
+    if counts_duplicates and (repeated := run.repeated_job(jobs)):
         return run.evidence(repeated, fault)
     if job is None:
         return None

@@ -1,7 +1,7 @@
 """Runs a worker without any fault, to learn its failpoints, its pace, and how it stores an unfinished job."""
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,11 +15,13 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.facts import Fact, facts_in
+from fencepost.gate.workers.offers import PAUSED_JOB
 from fencepost.gate.workers.pending import StoredWord, words_in
 from fencepost.gate.workers.results import Sample
-from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
+from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
+from fencepost.program.worker_events import put_until
 from fencepost.storage.rows import Rows
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
@@ -47,6 +49,8 @@ class BaselineFailpoint:
     """The events that are worth trying here by default."""
     precedes_jobs: bool
     """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
+    code: Code
+    follows_delay: bool = False
     is_fetch: bool = False
     """Whether it follows a read by which the worker looks for its first job. Such a read can go stale."""
     is_in_job_process: bool = False
@@ -84,6 +88,8 @@ class WorkerBaseline:
     """The evidence for a job that has completed more than once."""
     arrivals: tuple[str, ...] = ()
     """The names of the failpoints at which to enqueue another job."""
+    failpoints_of_put: dict[Code, str] = field(default_factory=dict)
+    """The names of the failpoints at which to pause a producer."""
     may_take_over: bool = True
     """False once the sample of a takeover has failed. The trials that wait for one would only repeat that run."""
     only_listens: bool = False
@@ -92,7 +98,8 @@ class WorkerBaseline:
     @property
     def first_start(self) -> str:
         """The name of the failpoint at the start of ``first_job``."""
-        return f"{start_label(self.first_job)} #1"
+        label = start_label(self.first_job)
+        return next((each.name for each in self.failpoints if each.code.label == label), f"{label} #1")
 
     @property
     def fetches(self) -> list[str]:
@@ -137,15 +144,31 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
     attempt fails as well, the first error is the one to report.
     """
     try:
-        return _observe_baseline(target, directory, import_sets_up=import_sets_up)
+        return _observe_baseline(target, directory, WorkerTraits(import_sets_up))
     except ConfigError:
         target.require_logins()  # that would be the cause
         raise
 
 
-def _observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool) -> WorkerBaseline:
-    guarantee = target.config.guarantee_without_fault
-    with start_run(target, directory, FEW_JOBS, guarantee, WorkerTraits(import_sets_up)) as run:
+def observe_choice(target: WorkerTarget, usual: WorkerBaseline, directory: Path) -> WorkerBaseline:
+    """Like ``observe_baseline``, for a target whose jobs get other values than those of the ``usual`` baseline."""
+    has_lead = any(value.delay_s for value in target.values.chosen) and usual.can_set_clock
+    traits = WorkerTraits(usual.traits.import_sets_up, lead_s=usual.traits.settle_s if has_lead else 0)
+    try:
+        baseline = _observe_baseline(target, new_directory(directory), traits)
+    except _NothingDue:
+        baseline = _observe_baseline(target, new_directory(directory), replace(traits, lead_s=0))
+    # That time has begun at the end of the delay, so it lacks the worker's startup.
+    usual_s = baseline.traits.usual_s + (usual.traits.usual_s if baseline.traits.lead_s else 0)
+    return replace(baseline, traits=replace(baseline.traits, usual_s=usual_s), may_take_over=False)
+
+
+class _NothingDue(Exception):
+    """The worker has exited because no job was due. Whoever starts such workers starts another."""
+
+
+def _observe_baseline(target: WorkerTarget, directory: Path, traits: WorkerTraits) -> WorkerBaseline:
+    with start_run(target, directory, FEW_JOBS, target.config.guarantee_without_fault, traits) as run:
         deployment = run.deployment
         recorder = _Recorder(run)
         deployment.board.reports_statements = True
@@ -158,6 +181,13 @@ def _observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: 
         def is_over() -> bool:
             return not run.incomplete_job() or has_exited()
 
+        with run.delay.phases(traits.lead_s) as phases:
+            if phases:
+                deployment.wait(phases.lead_s, has_exited, recorder.record)
+                if worker.poll() == 0:
+                    raise _NothingDue
+                deployment.end_delay(worker, phases, recorder.record)
+                started = run.clock.poll()
         if not deployment.wait(RECOVERY_S, is_over, recorder.record) and not run.duplicated_job():
             run.wait_for_long(is_over, LONG_JOBS_S, LONG_JOBS_BUDGET_S, recorder.record)
         usual_s = run.clock.poll() - started
@@ -168,20 +198,24 @@ def _observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: 
         repeated = run.repeated_job()
         duplicate = run.evidence(repeated, fault=None) if repeated else None
         final_rows = target.rows()
+        first_job = next(iter(deployment.starts))
+        unread_files = target.unread(recorder.files)
+        failpoints_of_put = {} if traits.import_sets_up else _observe_put(run, may_write_files=bool(unread_files))
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.finished_failpoints(worker.pid), key=recorder.is_startup)
     pending_words = frozenset(recorder.words_of_jobs() - words_in(final_rows))
     return WorkerBaseline(
         failpoints=tuple(failpoints),
-        traits=WorkerTraits(import_sets_up, usual_s, pending_words),
-        first_job=next(iter(deployment.starts)),
+        traits=replace(traits, usual_s=usual_s, pending_words=pending_words),
+        first_job=first_job,
         code=frozenset(recorder.code),
         sample=Sample(facts_in(final_rows), recorder.facts_seen()),
-        unread_files=target.unread(recorder.files),
+        unread_files=unread_files,
         can_set_clock=run.clock.moves_storage,
         duplicate=duplicate,
         arrivals=recorder.arrivals(),
+        failpoints_of_put=failpoints_of_put,
     )
 
 
@@ -206,6 +240,22 @@ def observe_listener(target: WorkerTarget, directory: Path) -> WorkerBaseline:
             can_set_clock=run.clock.moves_storage,
             only_listens=True,
         )
+
+
+def _observe_put(run: WorkerRun, *, may_write_files: bool) -> dict[Code, str]:
+    """Enqueue one more job. Return the first failpoint of each statement at which a pause can make a difference."""
+    failpoints: list[ReachedFailpoint] = []
+
+    def note(reached: ReachedFailpoint) -> bool:
+        failpoints.append(reached)
+        return False
+
+    put_until(run.deployment, PAUSED_JOB, note)
+    names: dict[Code, str] = {}
+    for reached in failpoints if may_write_files else failpoints[:-1]:  # after its last write, put() is as good as done
+        if not (reached.report.is_implicit or reached.report.label.upper().startswith(("CREATE", "PRAGMA"))):
+            names.setdefault(Code.of(reached.report), reached.name)
+    return names
 
 
 def _completes_when_enqueued(run: WorkerRun, job: str) -> bool:
@@ -264,7 +314,8 @@ class _Recorder:
         self.files = run.target.files()
         self._startup: dict[str, Code] = {}  # the failpoints before the first job
         self._startup_code: set[Code] = set()  # the code that has not run since
-        self._early_reads: dict[Code, str] = {}  # the first failpoint of each read before the first job
+        # The first failpoint of each read before the first job, and again after the end of a delay
+        self._early_reads: dict[tuple[Code, bool], BaselineFailpoint] = {}
         self._run = run
         self._rows_of_put = run.target.rows()
         self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
@@ -300,9 +351,13 @@ class _Recorder:
         has_job = kind is not WorkerFailpointKind.STATEMENT or not precedes_jobs
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
-        self.failpoints.append(BaselineFailpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
+        code = Code.of(reached.report)
+        events = self._events_worth_trying(reached)
+        self.failpoints.append(
+            BaselineFailpoint(reached.name, kind, events, precedes_jobs, code, reached.follows_delay)
+        )
         if not (self._run.deployment.starts or reached.report.is_implicit or self._follows_write(reached.report)):
-            self._early_reads.setdefault(Code.of(reached.report), reached.name)
+            self._early_reads.setdefault((code, reached.follows_delay), self.failpoints[-1])
 
     def finished_failpoints(self, main_pid: int) -> list[BaselineFailpoint]:
         """Return the failpoints, with what only the whole run shows about each."""
@@ -325,16 +380,19 @@ class _Recorder:
 
     def _failpoints_with_fetches(self) -> list[BaselineFailpoint]:
         """Return the failpoints, with a pause after each fetch. Unlike a read of the startup, a fetch is repeated."""
-        repeated = {code: name for code, name in self._early_reads.items() if self.code[code] > 1}
+        repeated = [read for read in self._early_reads.values() if self.code[read.code] > 1]
+        if self._run.traits.lead_s and all(each.precedes_jobs for each in self.failpoints if not each.follows_delay):
+            repeated = [read for read in repeated if read.follows_delay]  # the earlier ones have found nothing
         # SQLite holds a read lock until the rows of a SELECT are fetched. A worker that is paused earlier blocks all
         # writers, so its read cannot go stale. Therefore use the failpoint after the fetch, if there is one.
-        answered = {
-            code.label.removeprefix(FETCH_LABEL_PREFIX) for code in repeated if _is_answer_to_select(code.label)
-        }
-        reads = [name for code, name in repeated.items() if _may_read(code.label) and code.label not in answered]
+        labels = [read.code.label for read in repeated]
+        answered = {label.removeprefix(FETCH_LABEL_PREFIX) for label in labels if _is_answer_to_select(label)}
+        reads = [read for read in repeated if _may_read(read.code.label) and read.code.label not in answered]
+        # The read of a scheduler may come long before that of the job, so all those after a delay count.
+        fetches = [read for read in reads if read.follows_delay or read in reads[-MAX_FETCHES:]]
         return [
             replace(failpoint, events=failpoint.events | {WorkerEvent.HELD_UP}, is_fetch=True)
-            if failpoint.name in reads[-MAX_FETCHES:]
+            if failpoint in fetches
             else failpoint
             for failpoint in self.failpoints
         ]

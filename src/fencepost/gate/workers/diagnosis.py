@@ -31,7 +31,13 @@ from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.pending import StoredWord
 from fencepost.gate.workers.remedies import SIMULTANEOUS_S, remedy
 from fencepost.gate.workers.results import Change
-from fencepost.gate.workers.timeline import timeline_with_failures, timeline_with_fault, timeline_without_fault
+from fencepost.gate.workers.timeline import (
+    timeline_with_failures,
+    timeline_with_fault,
+    timeline_with_producers,
+    timeline_without_fault,
+    with_values,
+)
 from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
 from fencepost.program.worker_events import STOP_GRACE_S
 from fencepost.storage.guard.addresses import ServerKind
@@ -63,7 +69,10 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
     if fault := evidence.fault:
         report = fault.failpoint.report
         struck = history.step_at_fault(report.caller_thread_id or report.thread_id)
-        timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
+        if history.producers:
+            timeline = timeline_with_producers(history, evidence.jobs)
+        else:
+            timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
         culprit = history.overwriting_statement() if isinstance(problem, ResultOverwritten) else struck
         location = None if culprit is None else history.location_at(culprit)
         trigger = TRIGGERS[fault.event]
@@ -90,12 +99,17 @@ def diagnose(evidence: WorkerEvidence) -> Diagnostic:
         setting = f"{len(history.workers)} workers start at the same time" if len(history.workers) > 1 else ""
         timeline = timeline_without_fault(history, evidence.jobs, evidence.job, setting=setting, stuck=crashed)
         location = _location_without_fault(problem, history)
-        if len(history.workers) > 1:
+        if evidence.has_long_delay:
+            trigger = Trigger.CONCURRENCY
+            condition = "if its delay is longer than its lease"
+        elif len(history.workers) > 1:
             trigger = Trigger.CONCURRENCY
             condition = f"if {len(history.workers)} workers run concurrently"
         else:
             trigger = Trigger.NONE
             condition = "with a single worker and no fault"
+    if label := evidence.offer.values.label:
+        condition += f" (with {label})"
     return Diagnostic(
         kind=problem.kind,
         trigger=trigger,
@@ -115,6 +129,7 @@ def _arrival(evidence: WorkerEvidence) -> tuple[str, str]:
         return "worker 1 starts", "if it is enqueued before the worker starts"
     workers = len(evidence.history.workers)
     setting = f"{workers} workers start; once they are idle, {len(evidence.later_jobs)} jobs are enqueued"
+    setting += with_values(evidence.history, evidence.later_jobs)
     return setting, f"if it is enqueued while {workers} workers are idle"
 
 
@@ -189,9 +204,16 @@ def _condition(fault: WorkerFault, evidence: WorkerEvidence) -> str:
         case WorkerEvent.SLOW:
             return f"it takes {counted(math.ceil(fault.duration_s), 'second')} while another worker is running"
         case WorkerEvent.ENQUEUED:
-            return f"it reaches the worker {moment}"
+            return _paused_put(moment, evidence) if evidence.history.producers else f"it reaches the worker {moment}"
         case _:
             assert_never(fault.event)
+
+
+def _paused_put(moment: str, evidence: WorkerEvidence) -> str:
+    paused_job, *others = evidence.later_jobs
+    if evidence.job != paused_job:
+        return f"it is enqueued while another producer is paused {moment}"
+    return f"its producer is paused {moment}" + (", while another job is enqueued" if others else "")
 
 
 def _moment(report: FailpointReport, affected_job: str | None, server: ServerKind | None) -> str:
@@ -277,7 +299,7 @@ def _change(change: Change | None) -> str:
 
 
 def _notes(evidence: WorkerEvidence) -> list[str]:
-    notes = []
+    notes = _notes_on_put(evidence)
     if evidence.exceeded_grace_period:
         notes.append(f"worker 1 was killed because it did not exit within {STOP_GRACE_S} s, Docker's grace period")
     if evidence.left_orphans:
@@ -307,6 +329,15 @@ def _notes(evidence: WorkerEvidence) -> list[str]:
     ):
         notes.extend(_notes_on_duplicate(evidence))
     return notes
+
+
+def _notes_on_put(evidence: WorkerEvidence) -> list[str]:
+    if evidence.history.producers and evidence.fault:
+        return [f"the producer was paused for less than {math.ceil(evidence.fault.duration_s)} s"]
+    if evidence.job and len({evidence.offer.label_of(job) for job in evidence.all_jobs}) > 1:
+        label = evidence.offer.label_of(evidence.job) or "the first values that put() offers"
+        return [f"job {evidence.job!r} was enqueued with {label}"]
+    return []
 
 
 def _notes_on_live_worker(evidence: WorkerEvidence) -> list[str]:

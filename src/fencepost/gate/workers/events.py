@@ -30,6 +30,7 @@ class Arrival(Enum):
     EARLY = auto()  # before the worker starts
     WHEN_IDLE = auto()  # once all workers have started, and wait for a job
     AT_FAILPOINT = auto()
+    DURING_PUT = auto()  # the failpoint is that of a producer, and not of the worker
 
 
 class WorkerEvent(StrEnum):

@@ -47,6 +47,10 @@ CLOCK_CANNOT_BE_SET = Gap(
     "a check depends on when a lease expires, and this server's clock cannot be advanced",
     _SET_CLOCK,
 )
+DELAY_CANNOT_BE_SKIPPED = Gap(
+    "put() offers a long delay, and this server's clock cannot be advanced",
+    f"offer a delay of a few seconds, or {_SET_CLOCK}",
+)
 JOB_NOT_STARTED = Gap(
     f"the worker did not get to a job in {ATTEMPTS} runs, although it did in its first one, so no fault was injected",
     "shorten any random delay at its start, or lower -n",
@@ -77,6 +81,11 @@ LOST_IN_FIRST_RUN = Gap(
     "the jobs that were enqueued before the worker started did not complete in one run, but did when it was repeated",
     "look for a race at the worker's start",
 )
+
+
+def value_not_checked(label: str, error: str) -> Gap:
+    """Return the gap of offered values with which the run without a fault has failed with this error."""
+    return Gap(f"no fault was injected with {label}, since {error}", "correct that, or remove the value")
 
 
 def lost_once_after_failure(job: str) -> Gap:

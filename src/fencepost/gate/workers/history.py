@@ -4,7 +4,7 @@ import itertools
 import math
 import re
 import signal
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from fencepost.base.call_sites import CallStack
 from fencepost.deployment.protocol import WorkerFailpointKind
@@ -13,9 +13,11 @@ from fencepost.findings.diagnostics import Location
 from fencepost.findings.locations import Locator, location_of
 from fencepost.gate.diagnosis.impacts import WRITING_COMMANDS
 from fencepost.gate.workers.records import (
+    CameDue,
     Exited,
     FaultRecord,
     Overwrote,
+    Producing,
     Record,
     Signaled,
     Started,
@@ -33,16 +35,23 @@ TIME_OR_ID = re.compile(r"[0-9a-f-]*\d[0-9a-f-]*")  # what may differ between tw
 class History:
     """The records of the workers of one run. A *position* is an index into ``records``."""
 
-    def __init__(self, records: Sequence[Record]) -> None:
+    def __init__(self, records: Sequence[Record], values: Mapping[str, str] | None = None) -> None:
+        self.values = values or {}
+        """What ``put`` has got for each job besides its name, such as ``delay_s=300``."""
         self.workers = [record.worker for record in records if isinstance(record, Started)]
         """In the order in which they started. The producer is not among them."""
-        self.records = [record for record in records if record.worker in self.workers]
+        self.producers = {record.worker: record.job for record in records if isinstance(record, Producing)}
+        """The job of each producer that is shown, which is only in a run that pauses one."""
+        self.actors = [*self.producers, *self.workers]
+        self.records = [record for record in records if record.worker in self.actors or isinstance(record, CameDue)]
         self.steps = {position: record for position, record in enumerate(self.records) if isinstance(record, Step)}
         statements = [step for step in self.steps.values() if step.is_statement and not step.is_commit]
         self._locator = Locator(None, [(step.subject, step.stack) for step in statements])
         self._sites_of_jobs = {site for step in self.steps.values() if not step.is_statement for site in step.stack}
 
     def name_of(self, worker: int) -> str:
+        if worker in self.producers:
+            return f"producer {self.actors.index(worker) + 1}"
         return f"worker {self.workers.index(worker) + 1}"
 
     def first_signal(self) -> signal.Signals:
@@ -139,6 +148,15 @@ class History:
     def statements_after_fault(self) -> list[int]:
         """Return the positions of the statements that show how the first worker reacts to the fault."""
         return self.statements_after(self.position_of_fault())
+
+    def statements_during_pause(self) -> list[int]:
+        """Return the positions of the first statements of the workers while the paused producer waits."""
+        signals = [position for position, record in enumerate(self.records) if isinstance(record, Signaled)]
+        return self._first_few(
+            position
+            for position, step in self.steps.items()
+            if signals[0] < position < signals[1] and step.is_statement
+        )
 
     def statements_after(self, start: int) -> list[int]:
         """Return the positions of the next statements of the worker that has the record at this position."""

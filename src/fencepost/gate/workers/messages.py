@@ -22,7 +22,7 @@ SUMMARIES: dict[str, str] = {
     WorkerEvent.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
     WorkerEvent.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
     WorkerEvent.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
-    WorkerEvent.ENQUEUED: "Jobs arrive while workers are idle or busy, and as a worker is about to wait for one.",
+    WorkerEvent.ENQUEUED: "Jobs arrive while workers are idle, busy or about to wait, and while a producer is paused.",
     RAISED: "A job raises an exception, at its first attempt or at every one.",
     TOGETHER: "Several workers run concurrently, without any fault, also on jobs that have waited for long.",
 }
@@ -70,6 +70,8 @@ STARTED_TOO_LATE = (
 )
 ONLY_ONE_WORKER = "only one worker runs at a time: the others exit, or wait without polling"
 NO_OVERLAP = "the workers never competed for jobs: all but one started too late, exited, or were blocked"
+DELAY_NOT_REACHED = "the workers could not be kept waiting for a delayed job for more than a lease; shorten the lease"
+PRODUCER_DID_NOT_REACH = "put() did not reach this failpoint in this run"
 NEVER_IDLE = "the worker exits when it finds no job"
 PRODUCER_IS_LOCKED_OUT = "put() fails until the worker continues, as when that holds a lock"
 

@@ -16,6 +16,7 @@ from fencepost.gate.workers.records import (
     HistoryFile,
     OrphansKilled,
     ProcessKilled,
+    Producing,
     Prolonged,
     Signaled,
     Started,
@@ -28,6 +29,8 @@ class RecordingDeployment(Deployment):
     def __init__(self, launcher: Launcher, **options: Any) -> None:
         super().__init__(launcher, **options)
         self.history = HistoryFile(launcher.directory)
+        self.shows_producers = False
+        """Whether each later producer is an actor of its own, like a worker."""
         self._usual_observer: Callable[[ReachedFailpoint], None] | None = None
         self._running: list[psutil.Popen] = []
         self._has_signaled = False
@@ -69,7 +72,12 @@ class RecordingDeployment(Deployment):
         super().prolong_job(worker)
 
     def start_producer(self, jobs: Sequence[str]) -> psutil.Popen:
-        for worker in self._running[:1]:  # a history keeps only the records of workers
+        if self.shows_producers:
+            self._record_exits()
+            self.history.append(Producing(len(self.launcher.processes), jobs[0]))
+            self._running.append(super().start_producer(jobs))
+            return self._running[-1]
+        for worker in self._running[:1]:  # a history keeps only the records of its actors
             for job in jobs:
                 self.history.append(Enqueued(self.index_of(worker), job))
         return super().start_producer(jobs)

@@ -102,6 +102,18 @@ class Enqueued(Record):
 
 
 @dataclass(frozen=True)
+class Producing(Record):
+    """The deployment starts a producer whose steps are part of the history. ``worker`` is that producer."""
+
+    job: str
+
+
+@dataclass(frozen=True)
+class CameDue(Record):
+    """The delay of the jobs has passed. This concerns all workers."""
+
+
+@dataclass(frozen=True)
 class ThreadDied(Record):
     """A thread other than the main one ends with an exception."""
 

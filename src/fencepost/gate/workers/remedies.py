@@ -28,12 +28,21 @@ SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a 
 CLAIM_ONLY_IF_DUE = "a read can go stale: let the statement that claims a job check again that it is free and due"
 LISTEN_THEN_LOOK = "store each job; subscribe first, and then fetch jobs until none is left, also after each message"
 WATCH_CHILDREN = "notice when a child process dies, and then release its job and go on, or let the main process exit"
+MOVE_ATOMICALLY = (
+    "move a delayed job in one transaction or script, which checks that the job is still where it was read"
+)
 FENCE = "give each claim a new token, and store a result or a retry only if the job still has that token"
 
 
 def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case for each problem
     """Return the usual fix in one line."""
     match evidence.problem:
+        case JobLost() | JobOverlooked() | JobDuplicated() if evidence.history.producers:
+            return _for_paused_producer(evidence)
+        case JobLost() | JobDuplicated() if evidence.has_long_delay:
+            return "leave a delayed job in the storage until it is due, or renew its lease while it waits"
+        case JobLost() | JobDuplicated() if _has_struck_scheduler(evidence):
+            return MOVE_ATOMICALLY
         case JobForgotten() | WorkerStalled() if evidence.spares_main_process:
             return WATCH_CHILDREN
         case JobOverlooked():
@@ -60,6 +69,28 @@ def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case f
             return "when a lease expires, resolve or delete the entries that its worker left behind"
         case _:
             assert_never(evidence.problem)
+
+
+def _for_paused_producer(evidence: WorkerEvidence) -> str:
+    paused_job, *others = evidence.later_jobs
+    if not others:
+        return "let a job appear all at once: write it in one transaction or script, and announce it last"
+    if evidence.job == paused_job and evidence.history.starts_of(others[0]):
+        return (
+            "a job can appear after one with a higher id: claim jobs by their state instead of reading past a cursor,"
+            " or let each producer hold a lock from drawing the id until the job is stored"
+        )
+    return "one put() undoes or repeats part of another: draw the id and store the job in one transaction or script"
+
+
+def _has_struck_scheduler(evidence: WorkerEvidence) -> bool:
+    """Return whether a kill, a pause or a lost response came while delayed jobs were on their way to the worker."""
+    history = evidence.history
+    events = (WorkerEvent.KILLED, WorkerEvent.HELD_UP, WorkerEvent.UNANSWERED)
+    if not (evidence.lead_s and evidence.event in events):
+        return False
+    fault = history.position_of_fault()
+    return all(step.is_statement for position, step in history.steps.items() if position < fault)
 
 
 def _for_lost_job(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case for each trigger

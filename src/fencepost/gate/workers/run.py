@@ -1,6 +1,7 @@
 """One run of a worker on a fresh storage: its deployment, and the progress of its jobs."""
 
 import contextlib
+import math
 import re
 import tempfile
 import time
@@ -19,12 +20,14 @@ from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.clock import WarpedClock
 from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.delays import Delay
 from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.failing import Failing, Fate
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, WorkerProblem
 from fencepost.gate.workers.gaps import Unchecked
 from fencepost.gate.workers.history import History
+from fencepost.gate.workers.offers import CHOSEN_JOBS, Offer
 from fencepost.gate.workers.pending import StoredWord, words_in
 from fencepost.gate.workers.recording import RecordingDeployment
 from fencepost.gate.workers.results import Results
@@ -36,6 +39,7 @@ RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for 
 # The first worker, two successors for a takeover, one after another lease, and one if the first is killed in the end.
 MAX_WORKERS_PER_RUN = 5
 LATE_START_S = 10  # the extra time for a worker that starts more slowly than the first one
+DELAY_BUDGET_S = 3  # the real time in which to let a delay pass by itself, before the clock leaps over the rest
 BUSY_LOOKS = 50  # a worker on standby also wakes up now and then
 BUSY_LOOK_INTERVAL_S = 0.01
 ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
@@ -53,6 +57,8 @@ class WorkerTraits:
     """The words that are stored only while a job is unfinished."""
     results: Results = field(default_factory=Results)
     """How the result of a job is stored. This is learned later, for the checks that need it."""
+    lead_s: float = 0
+    """How long the first worker runs before the delay of its jobs ends. If 0, they are due when it starts."""
 
     @property
     def has_long_jobs(self) -> bool:
@@ -97,13 +103,22 @@ class WorkerRun:
         self.traits = traits
         self.failing: Failing | None = None
         self.backlog_s: float = 0
+        self.offer = Offer(target.values)
+        if self.offer.delay_s:  # otherwise, a plain job would have to wait while that delay is skipped
+            self.offer = Offer(target.values, (*jobs, *CHOSEN_JOBS))
         self.launcher = Launcher(
-            directory, target.name, target.config.command, working_directory=target.home, environment=target.environment
+            directory,
+            target.name,
+            target.config.command,
+            working_directory=target.home,
+            environment=target.environment,
+            values=self.offer.positions(JOB_NAMES),
         )
         self.clock = WarpedClock(target, self.launcher)
         self.deployment = RecordingDeployment(
             self.launcher, clock=self.clock, settle_s=traits.settle_s, is_settled=self._is_settled
         )
+        self.delay = Delay(self.offer.delay_s, self.clock, self.deployment)
 
     def fail(self, failing: Failing) -> None:
         """Make the next attempts at a job raise an exception."""
@@ -128,7 +143,8 @@ class WorkerRun:
         backoffs_s = self.failing.earlier_backoffs_s if self.failing else ()
         retries_s = (self.failing.times - 1) * self.traits.settle_s if self.failing else 0
         timeout_s = self.traits.usual_s + retries_s + RECOVERY_S
-        worker = self.deployment.start_paused(failpoint, timeout_s, job_s, backoffs_s)
+        with self.delay.phases(self.traits.lead_s) as phases:
+            worker = self.deployment.start_paused(failpoint, timeout_s, job_s, backoffs_s, phases)
         if worker is None and not self.deployment.starts:
             raise Unchecked(gaps.JOB_NOT_STARTED)
         if worker is None:  # which statements a worker sends may depend on timing
@@ -144,10 +160,12 @@ class WorkerRun:
             fault=fault,
             failing=self.failing,
             backlog_s=self.backlog_s,
-            history=History(self.deployment.history.read()),
+            history=History(self.deployment.history.read(), {job: self.offer.label_of(job) for job in JOB_NAMES}),
             jobs=tuple(self.jobs),
             later_jobs=tuple(self.later_jobs),
             arrival=self.arrival,
+            offer=self.offer,
+            lead_s=self.traits.lead_s,
             guarantee=self.guarantee,
             servers=self.target.servers,
             pending_words=frozenset(self.stored_pending_words()),
@@ -208,11 +226,25 @@ class WorkerRun:
 
     def wait_for_owed_jobs(self) -> str | None:
         """Wait for each owed job in turn. Return the first job that does not complete in time, or None if all do."""
+        self.wait_until_due()
         while job := self.owed_job():
             if not self._wait_until_done(job):
                 return job
             self.deployment.settle()
         return None
+
+    def wait_until_due(self, budget_s: float = DELAY_BUDGET_S) -> bool:
+        """Let the workers run until no job is delayed any longer, and then settle.
+
+        Return False if the clock had to leap to get there. A duplicate then proves nothing, since each worker has
+        missed its heartbeats.
+        """
+        if not self.delay.remaining_s:
+            return True
+        is_gradual = self.wait_for_long(lambda: not self.delay.remaining_s, math.inf, budget_s)
+        self.delay.skip()
+        self.deployment.settle()
+        return is_gradual
 
     def wait_for_retry(self) -> None:
         """If a job is still owed, end the back-off that it may be waiting for, and let the workers settle."""
@@ -271,10 +303,13 @@ def start_run(
                 _add_standby_worker(run)
         target.reset_storage()
         write_sitecustomize(directory, target.bootstrap_settings, standby=False)
-        producer = run.deployment.put(jobs)
+        with run.delay.enqueuing() if jobs else contextlib.nullcontext():
+            producer = run.deployment.put(jobs)
         if producer.poll() != 0:
             error = None if producer.returncode is None else run.last_output(producer)
             raise ConfigError(messages.producer_failed(target.path, error))
+        if jobs:
+            run.delay.shorten_to(traits.lead_s)
         run.clock.warp.is_fast_forwarding = traits.has_long_jobs
         yield run
 

@@ -19,7 +19,7 @@ from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.fault_writer import Tool
 from fencepost.gate.reproducer.self_check import in_sandbox
-from fencepost.gate.workers import symptoms
+from fencepost.gate.workers import delay_steps, symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
 from fencepost.gate.workers.events import Arrival, Pause, WorkerEvent
@@ -56,7 +56,7 @@ from fencepost.program.worker_startup import before_main, join_deployment, put_j
 
 JOBS = {jobs}
 CHECK_FILE = {file_name!r}
-SOURCE = {source}
+SOURCE = {source}{values}
 
 
 def main():
@@ -129,9 +129,15 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     if evidence.servers:
         tools.add(SERVER_SETUPS[evidence.servers])
         options.append(f"use_server={SERVER_SETUPS[evidence.servers].__name__}")
+    if evidence.offer.values.usual:
+        options.append("values=VALUES")
 
     workers = _workers_needed(evidence)
     steps, tools_of_steps = _steps(target.config, traits, evidence, workers)
+    before, after = delay_steps.around(evidence)
+    steps = [*before, *steps, *after]
+    if delay_steps.phases(evidence):
+        tools.add(worker_events.real_delay)
     tools.update(tools_of_steps)
 
     symptom = _symptom(evidence, workers)
@@ -152,6 +158,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
         first_jobs=repr(list(evidence.jobs)) if evidence.later_jobs else "JOBS",
         file_name=f"{target.name}.py",
         source=_check_file_literal(target.source),
+        values=_values(evidence),
         options=", ".join(options),
         steps=textwrap.indent("\n".join(steps), STEP_INDENT),
         drivers=", ".join(driver.__name__ for driver in drivers),
@@ -174,6 +181,17 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Worke
     )
 
 
+def _values(evidence: WorkerEvidence) -> str:
+    """Return the definition of ``VALUES``, if ``put`` offers any."""
+    offer = evidence.offer
+    entries = [
+        f"    {job!r}: {positions!r}," + (f"  # {label}" if (label := offer.label_of(job)) else "")
+        for job, positions in offer.positions(evidence.jobs_to_enqueue).items()
+    ]
+    comment = "# For each job, the position of its value among those that a parameter of put() offers"
+    return "\n".join(["", comment, "VALUES = {", *entries, "}"]) if entries else ""
+
+
 def _steps(
     config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence, workers: int
 ) -> tuple[list[str], list[Tool]]:
@@ -181,6 +199,8 @@ def _steps(
     fault = evidence.fault
     if evidence.backlog_s:
         return _steps_with_backlog(config, traits, evidence)
+    if evidence.history.producers and fault:
+        return _steps_with_producers(config, traits, evidence, fault)
     if evidence.arrival:
         return _steps_with_arrival(traits, evidence)
     if fault is None and evidence.failing:
@@ -264,6 +284,25 @@ def _steps_with_arrival(traits: WorkerTraits, evidence: WorkerEvidence) -> tuple
     ], []
 
 
+def _steps_with_producers(
+    config: WorkerConfig, traits: WorkerTraits, evidence: WorkerEvidence, fault: WorkerFault
+) -> tuple[list[str], list[Tool]]:
+    [first_job] = evidence.jobs
+    paused_job, *others = evidence.later_jobs
+    pause_s = math.ceil(fault.duration_s + traits.settle_s)
+    steps = [
+        "worker = deployment.start_worker()",
+        f"deployment.wait({STARTUP_TIMEOUT_S}, until=lambda: deployment.completions[{first_job!r}] > 0)",
+        f"producer = pause_producer(deployment, {paused_job!r}, {fault.failpoint.name!r})",
+        "assert producer, 'the producer did not reach the failpoint'",
+        f"overtake_producer(deployment, worker, producer, {others!r}, pause_s={pause_s})",
+        "deployment.settle()",
+    ]
+    if len(evidence.history.workers) > 1:
+        steps.append(f"deployment.start_successor(delay_s={_lease(config)})  # the worker exits when it finds no job")
+    return steps, [worker_events.pause_producer, worker_events.overtake_producer]
+
+
 def _failing(evidence: WorkerEvidence) -> list[str]:
     if evidence.failing is None:
         return []
@@ -308,6 +347,7 @@ def _steps_to_failpoint(failpoint: str, traits: WorkerTraits, evidence: WorkerEv
         arguments.append(f"timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}")
     if evidence.failing and evidence.failing.earlier_backoffs_s:
         arguments.append(f"backoffs_s={list(evidence.failing.earlier_backoffs_s)}")
+    arguments += delay_steps.phases(evidence)
     return [
         *_failing(evidence),
         f"worker = deployment.start_paused({', '.join(arguments)})",
@@ -382,7 +422,7 @@ def _obstacle(evidence: WorkerEvidence, traits: WorkerTraits) -> str:
         return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
     if isinstance(evidence.problem, Leftover | ResultOverwritten):
         return "it leaves the data in the storage, but does not inspect it"
-    wait_s = max(traits.usual_s, evidence.fault.duration_s if evidence.fault else 0)
+    wait_s = max(traits.usual_s, evidence.offer.delay_s, evidence.fault.duration_s if evidence.fault else 0)
     if wait_s > MAX_CONFIRMED_WAIT_S:
         return f"it runs in real time, and takes more than {math.floor(wait_s)} s"
     if evidence.is_warning:

@@ -93,4 +93,4 @@ def _reacts_after_backoff(run: WorkerRun, has_reacted: Callable[[], bool]) -> bo
 
 def _leap(run: WorkerRun) -> None:
     """End a longer back-off. The worker may also take no job until the lease of one that it has forgotten expires."""
-    run.clock.leap(max(run.target.config.lease_s, BACKOFF_S))
+    run.clock.leap(max(run.target.config.lease_s, BACKOFF_S, run.offer.delay_s))

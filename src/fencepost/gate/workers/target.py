@@ -1,17 +1,21 @@
 """A whole worker as the target of checks."""
 
+import copy
 import os
 import sys
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from importlib.util import decode_source
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, Self
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.workers.bootstrap import BootstrapSettings
 from fencepost.gate.workers.config import prefer_this_python, read_config
 from fencepost.gate.workers.facts import without_ids
+from fencepost.gate.workers.offers import read_values
+from fencepost.model.queues.values import Value
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.files.directory import restore_directory
 from fencepost.storage.guard.rules import guard
@@ -34,6 +38,7 @@ class WorkerTarget:
         self.name = self.path.stem
         self.source = decode_source(self.path.read_bytes())  # read now, since the file may change during the run
         self.config = read_config(module)
+        self.values = read_values(module)
         self.home = home
         self._storages = storages
         self.servers = tuple(storage.kind for storage in storages if storage.kind)
@@ -51,6 +56,12 @@ class WorkerTarget:
                 if isinstance(storage, ServerStorage) and (url := guard.storage_of(storage.kind))
             ),
         )
+
+    def choosing(self, chosen: tuple[Value, ...]) -> Self:
+        """Return the same worker, whose jobs get these offered values in place of the usual ones."""
+        target = copy.copy(self)
+        target.values = replace(self.values, chosen=chosen)
+        return target
 
     def reset_storage(self) -> None:
         """Empty the storage, and the working directory even if the storage is elsewhere."""

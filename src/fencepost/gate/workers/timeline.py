@@ -4,6 +4,7 @@ A history has hundreds of records, most of them from idle workers that poll. The
 and the statements around the fault and before each start of the affected job.
 """
 
+import itertools
 import signal
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,12 +17,14 @@ from fencepost.findings.sql_text import shown
 from fencepost.gate.workers.history import CONTEXT_STATEMENTS, History, innermost
 from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.records import (
+    CameDue,
     Disconnected,
     Enqueued,
     Exited,
     OrphansKilled,
     Overwrote,
     ProcessKilled,
+    Producing,
     Prolonged,
     Record,
     Signaled,
@@ -32,6 +35,7 @@ from fencepost.gate.workers.records import (
 STATEMENT_WIDTH = 120
 MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never end
 
+SIGNAL_TEXTS = {signal.SIGKILL: "killed by SIGKILL", signal.SIGSTOP: "paused by SIGSTOP"}
 FAULT_TEXTS: dict[type[Record], str] = {
     OrphansKilled: "its child processes are killed",
     ProcessKilled: "only the job's process is killed by SIGKILL",
@@ -62,7 +66,7 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
             writer.add_step(position)
         elif isinstance(record, Enqueued):
             if job in (None, record.job):  # any other job only shows whether the worker has stalled
-                writer.add_remark(f"job {record.job!r} is enqueued")
+                writer.add_arrival([record.job])
         elif position not in history.steps:
             writer.add_action(record)
         elif position < fault and history.steps[position].is_statement:
@@ -108,6 +112,37 @@ def timeline_with_failures(history: History, jobs: Sequence[str]) -> Timeline:
     return writer.timeline()
 
 
+def timeline_with_producers(history: History, jobs: Sequence[str]) -> Timeline:
+    """Return the timeline of a run in which a producer is paused."""
+    shown = _steps_around_producers(history)
+    writer = _Writer(history, jobs)
+    for position, record in enumerate(history.records):
+        if position in shown:
+            writer.add_step(position)
+        elif isinstance(record, Producing):
+            values = history.values.get(record.job)
+            writer.add(Role.CALL, f"put({record.job!r}{f', {values}' if values else ''})", record.worker)
+        elif isinstance(record, Exited) and record.worker in history.producers:
+            writer.add(Role.RESULT, "fails" if record.status else "returns", record.worker)
+        elif position not in history.steps:
+            writer.add_action(record)
+    return writer.timeline()
+
+
+def _steps_around_producers(history: History) -> set[int]:
+    steps = history.steps
+    shown = {position for position, step in steps.items() if step.worker in history.producers}
+    shown.update(position for position, step in steps.items() if step.kind is WorkerFailpointKind.JOB_DONE)
+    for job in history.producers.values():
+        for start in history.starts_of(job)[:MAX_STARTS]:
+            shown.add(start)
+            shown.update(itertools.dropwhile(lambda other: steps[other].is_commit, history.statements_before(start)))
+            shown.update(history.statements_after(start)[:1])  # this moves any cursor
+    if len(history.producers) == 1:  # the worker has acted on half a job
+        shown.update(history.statements_during_pause())
+    return shown
+
+
 def _failures_and_reactions(history: History) -> set[int]:
     failures = history.failures()[:MAX_STARTS]
     return {*failures, *(statement for failure in failures for statement in history.statements_after(failure))}
@@ -133,9 +168,18 @@ def timeline_without_fault(
     for position, record in enumerate(history.records):
         if position in shown:
             writer.add_step(position)
-        elif isinstance(record, Exited):
+        elif isinstance(record, Exited | CameDue):
             writer.add_action(record)
     return writer.timeline()
+
+
+def with_values(history: History, jobs: Sequence[str]) -> str:
+    """Return the values of the first job, and how many jobs share them, as the end of "... are enqueued"."""
+    labels = [history.values.get(job, "") for job in jobs]
+    if not (labels and labels[0]):
+        return ""
+    count = labels.count(labels[0])
+    return f" with {labels[0]}" if count == len(jobs) else f", {count} of them with {labels[0]}"
 
 
 class _Writer:
@@ -145,15 +189,11 @@ class _Writer:
         self._entries: list[Entry] = []  # until the columns are known, an actor is a ``Record.worker``
         self._history = history
         self._started_jobs: set[tuple[int, str]] = set()  # the starts that are shown, by worker and job
-        match jobs:
-            case [job]:
-                self.add_remark(f"job {job!r} is enqueued")
-            case [first, *between, last]:
-                self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
+        self.add_arrival(jobs)
 
     def timeline(self) -> Timeline:
         actors = {entry.actor for entry in self._entries}
-        workers = [worker for worker in self._history.workers if worker in actors]
+        workers = [worker for worker in self._history.actors if worker in actors]
         entries = [
             entry if entry.actor is None else replace(entry, actor=workers.index(entry.actor))
             for entry in self._entries
@@ -165,6 +205,14 @@ class _Writer:
 
     def add_remark(self, text: str) -> None:
         self._entries.append(Entry(Role.NOTE, text))
+
+    def add_arrival(self, jobs: Sequence[str]) -> None:
+        values = with_values(self._history, jobs)
+        match jobs:
+            case [job]:
+                self.add_remark(f"job {job!r} is enqueued{values}")
+            case [first, *between, last]:
+                self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued{values}")
 
     def add_step(self, position: int) -> None:
         step = self._history.steps[position]
@@ -189,14 +237,12 @@ class _Writer:
             case Started(worker, delay_s) if worker != history.workers[0]:
                 when = f"{delay_s:g} s later" if delay_s else "immediately"
                 self.add_remark(f"{history.name_of(worker)} starts {when}")
-            case Signaled(worker, signal.SIGKILL):
-                self.add(Role.FAULT, "killed by SIGKILL", worker)
-            case Signaled(worker, signal.SIGSTOP):
-                self.add(Role.FAULT, "paused by SIGSTOP", worker)
+            case CameDue():
+                self.add_remark("the delay has passed")
             case Signaled(worker, signal.SIGCONT):
                 self.add(Role.NOTE, "resumes", worker)
             case Signaled(worker, number):
-                self.add(Role.FAULT, f"receives {number.name}", worker)
+                self.add(Role.FAULT, SIGNAL_TEXTS.get(number, f"receives {number.name}"), worker)
             case OrphansKilled(worker) | ProcessKilled(worker) | Disconnected(worker) | Prolonged(worker):
                 self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
             case Overwrote(worker, job):
