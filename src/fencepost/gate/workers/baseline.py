@@ -1,7 +1,7 @@
 """Runs a worker without any fault, to learn its failpoints, its pace, and how it stores an unfinished job."""
 
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -88,7 +88,7 @@ class WorkerBaseline:
     """The evidence for a job that has completed more than once."""
     arrivals: tuple[str, ...] = ()
     """The names of the failpoints at which to enqueue another job."""
-    failpoints_of_put: dict[Code, str] = field(default_factory=dict)
+    failpoints_of_put: tuple[str, ...] = ()
     """The names of the failpoints at which to pause a producer."""
     may_take_over: bool = True
     """False once the sample of a takeover has failed. The trials that wait for one would only repeat that run."""
@@ -200,7 +200,7 @@ def _observe_baseline(target: WorkerTarget, directory: Path, traits: WorkerTrait
         final_rows = target.rows()
         first_job = next(iter(deployment.starts))
         unread_files = target.unread(recorder.files)
-        failpoints_of_put = {} if traits.import_sets_up else _observe_put(run, may_write_files=bool(unread_files))
+        failpoints_of_put = () if traits.import_sets_up else _observe_put(run, may_write_files=bool(unread_files))
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.finished_failpoints(worker.pid), key=recorder.is_startup)
@@ -242,7 +242,7 @@ def observe_listener(target: WorkerTarget, directory: Path) -> WorkerBaseline:
         )
 
 
-def _observe_put(run: WorkerRun, *, may_write_files: bool) -> dict[Code, str]:
+def _observe_put(run: WorkerRun, *, may_write_files: bool) -> tuple[str, ...]:
     """Enqueue one more job. Return the first failpoint of each statement at which a pause can make a difference."""
     failpoints: list[ReachedFailpoint] = []
 
@@ -255,7 +255,7 @@ def _observe_put(run: WorkerRun, *, may_write_files: bool) -> dict[Code, str]:
     for reached in failpoints if may_write_files else failpoints[:-1]:  # after its last write, put() is as good as done
         if not (reached.report.is_implicit or reached.report.label.upper().startswith(("CREATE", "PRAGMA"))):
             names.setdefault(Code.of(reached.report), reached.name)
-    return names
+    return tuple(names.values())
 
 
 def _completes_when_enqueued(run: WorkerRun, job: str) -> bool:

@@ -29,14 +29,20 @@ class _Fault(NamedTuple):
 
     event: WorkerEvent
     code: Code
-    holds_waiting_job: bool = False
+    holds_waiting_job: bool
 
 
 def parts_of_choices(usual: WorkerBaseline, choices: Mapping[str, Choice]) -> dict[str, dict[str, list[str]]]:
     """Return the parts that run by default, by the label of the choice and by technique."""
     covered = {fault for failpoint in usual.failpoints for fault in _faults_at(failpoint, usual)}
-    covered.update(_Fault(WorkerEvent.ENQUEUED, code) for code in usual.failpoints_of_put)
-    return {label: _parts_of(*choice, covered) for label, choice in choices.items()}
+    covered_puts = {usual.failpoints_of_put}
+    parts = {}
+    for label, (target, baseline) in choices.items():
+        parts[label] = _parts_of(target, baseline, covered)
+        if baseline.failpoints_of_put not in covered_puts:
+            covered_puts.add(baseline.failpoints_of_put)
+            parts[label][WorkerEvent.ENQUEUED] += map(paused_put, baseline.failpoints_of_put)
+    return parts
 
 
 def _parts_of(target: WorkerTarget, baseline: WorkerBaseline, covered: set[_Fault]) -> dict[str, list[str]]:
@@ -53,10 +59,6 @@ def _parts_of(target: WorkerTarget, baseline: WorkerBaseline, covered: set[_Faul
     for event in EVENTS_IN_JOB:
         parts[event].append(baseline.first_start)
     parts[WorkerEvent.ENQUEUED].append(IDLE_WORKERS)
-    puts = {_Fault(WorkerEvent.ENQUEUED, code): name for code, name in baseline.failpoints_of_put.items()}
-    if puts.keys() - covered:  # an old statement may now be followed by a new one
-        parts[WorkerEvent.ENQUEUED] += map(paused_put, puts.values())
-        covered.update(puts)
     parts[TOGETHER] = [TOGETHER_PART, LONG_DELAY] if has_long_delay(target, baseline) else [TOGETHER_PART]
     return {technique: list(dict.fromkeys(names)) for technique, names in parts.items()}
 

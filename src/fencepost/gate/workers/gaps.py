@@ -85,7 +85,7 @@ LOST_IN_FIRST_RUN = Gap(
 
 def value_not_checked(label: str, error: str) -> Gap:
     """Return the gap of offered values with which the run without a fault has failed with this error."""
-    return Gap(f"no fault was injected with {label}, since {error}", "correct that, or remove the value")
+    return Gap(f"with {label}, {error}", "until that is corrected, no fault can be injected with this value")
 
 
 def lost_once_after_failure(job: str) -> Gap:

@@ -149,14 +149,13 @@ class History:
         """Return the positions of the statements that show how the first worker reacts to the fault."""
         return self.statements_after(self.position_of_fault())
 
-    def statements_during_pause(self) -> list[int]:
-        """Return the positions of the first statements of the workers while the paused producer waits."""
+    def reactions_to_producers(self) -> list[int]:
+        """Return the positions of the workers' first statements after all that the producers send during the pause."""
         signals = [position for position, record in enumerate(self.records) if isinstance(record, Signaled)]
-        return self._first_few(
-            position
-            for position, step in self.steps.items()
-            if signals[0] < position < signals[1] and step.is_statement
-        )
+        end = signals[1] if signals[1:] else len(self.records)
+        statements = {position: step for position, step in self.steps.items() if position < end and step.is_statement}
+        start = max((position for position, step in statements.items() if step.worker in self.producers), default=end)
+        return self._first_few(position for position in statements if position > start)
 
     def statements_after(self, start: int) -> list[int]:
         """Return the positions of the next statements of the worker that has the record at this position."""

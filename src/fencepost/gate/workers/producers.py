@@ -12,6 +12,7 @@ That is how a consumer with a cursor loses a job, and how a worker gets to see o
 Only a job whose ``put`` has returned must run. The second producer may wait for the first, and either may fail.
 """
 
+import signal
 from dataclasses import replace
 from pathlib import Path
 
@@ -26,6 +27,7 @@ from fencepost.gate.workers.events import Arrival
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import JobLost
 from fencepost.gate.workers.gaps import Unchecked
+from fencepost.gate.workers.history import History
 from fencepost.gate.workers.offers import PAUSED_JOB
 from fencepost.gate.workers.run import WorkerRun, new_directory, start_run
 from fencepost.gate.workers.stalls import BACKOFF_BUDGET_S, BACKOFF_S
@@ -73,9 +75,11 @@ class _Trial:
             raise Unchecked(gaps.JOB_NOT_STARTED)
         deployment.shows_producers = True
         with run.delay.enqueuing():
-            fault = self._pause(failpoint) if failpoint else None
-            if fault is None:
-                self._producers[PAUSED_JOB] = deployment.start_producer([PAUSED_JOB])
+            if failpoint:
+                fault = self._pause(failpoint)
+            else:
+                fault = None
+                self._put_unseen()
             owed = [job for job, producer in self._producers.items() if deployment.await_producer(producer)]
         if not owed:
             raise Unchecked(gaps.CANNOT_ENQUEUE_LATER)
@@ -87,6 +91,14 @@ class _Trial:
         evidence = judge_arrivals(run, owed, [self._worker], fault)
         lost = [job for job in owed if not deployment.completions[job]]
         return evidence or (run.evidence(JobLost(lost[0]), fault) if lost else None)
+
+    def _put_unseen(self) -> None:
+        """Suspend the worker during ``put``. Otherwise, it could see half a job by chance, even without a pause."""
+        deployment = self._deployment
+        deployment.signal_worker(self._worker, signal.SIGSTOP)
+        self._producers[PAUSED_JOB] = deployment.start_producer([PAUSED_JOB])
+        deployment.wait_for_exit(self._producers[PAUSED_JOB], self._run.traits.settle_s)  # the worker may hold a lock
+        deployment.signal_worker(self._worker, signal.SIGCONT)
 
     def _pause(self, failpoint: str) -> WorkerFault:
         run = self._run
@@ -113,13 +125,14 @@ class _Trial:
                 return
         if self._worker.poll() is not None:  # it has found no job
             self._worker = deployment.start_worker()
-        steps = self._steps_of_worker()
-        if deployment.wait(run.traits.settle_s, lambda: deployment.completions[RIVAL_JOB] > 0):
-            return
-        if self._steps_of_worker() == steps and self._worker.poll() is None:  # it polls rarely, or only listens
-            run.wait_for_long(lambda: self._steps_of_worker() > steps, BACKOFF_S, BACKOFF_BUDGET_S)
-            deployment.wait(run.traits.quiet_s, lambda: deployment.completions[RIVAL_JOB] > 0)
 
-    def _steps_of_worker(self) -> int:
-        index = self._deployment.index_of(self._worker)
-        return sum(record.worker == index for record in self._deployment.history.read())
+        def has_run_rival() -> bool:
+            return deployment.completions[RIVAL_JOB] > 0
+
+        if not deployment.wait(run.traits.settle_s, has_run_rival) and not self._has_worker_looked():
+            run.wait_for_long(self._has_worker_looked, BACKOFF_S, BACKOFF_BUDGET_S)  # it polls rarely, or only listens
+            deployment.wait(run.traits.quiet_s, has_run_rival)
+
+    def _has_worker_looked(self) -> bool:
+        history = History(self._deployment.history.read())
+        return bool(history.reactions_to_producers()) or self._worker.poll() is not None

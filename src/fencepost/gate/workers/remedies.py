@@ -41,6 +41,8 @@ def remedy(evidence: WorkerEvidence) -> str:  # noqa: C901, PLR0912 - one case f
             return _for_paused_producer(evidence)
         case JobLost() | JobDuplicated() if evidence.has_long_delay:
             return "leave a delayed job in the storage until it is due, or renew its lease while it waits"
+        case JobLost() | JobOverlooked() if evidence.arrival and evidence.offer.delay_s:
+            return "keep a delayed job stored, and let a running worker look for due jobs even if no other job arrives"
         case JobLost() | JobDuplicated() if _has_struck_scheduler(evidence):
             return MOVE_ATOMICALLY
         case JobForgotten() | WorkerStalled() if evidence.spares_main_process:

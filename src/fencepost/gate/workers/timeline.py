@@ -139,7 +139,7 @@ def _steps_around_producers(history: History) -> set[int]:
             shown.update(itertools.dropwhile(lambda other: steps[other].is_commit, history.statements_before(start)))
             shown.update(history.statements_after(start)[:1])  # this moves any cursor
     if len(history.producers) == 1:  # the worker has acted on half a job
-        shown.update(history.statements_during_pause())
+        shown.update(history.reactions_to_producers())
     return shown
 
 
