@@ -17,8 +17,8 @@ def around(evidence: WorkerEvidence) -> tuple[list[str], list[str]]:
     if not delay_s:
         return [], []
     lead_s, margin_s = _lead_and_margin(evidence)
-    early_s = delay_s - lead_s - margin_s if lead_s else delay_s + ROUNDING_S
-    before = [f"deployment.wait({early_s:.1f})  # the jobs are delayed"] if evidence.jobs and early_s > 0 else []
+    early_s = round(delay_s - lead_s - margin_s if lead_s else delay_s + ROUNDING_S, 1)
+    before = [f"deployment.wait({early_s:g})  # the jobs are delayed"] if evidence.jobs and early_s > 0 else []
     if evidence.later_jobs:
         rest_s = delay_s
     elif lead_s and not phases(evidence):
