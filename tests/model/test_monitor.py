@@ -91,7 +91,7 @@ def test_too_many_orders_give_no_breach():
     monitor = monitor_of(stated(never_four, "next"))
     for _ in range(5):
         monitor = monitor.after(overlapping(results(1, 2, 3)))
-    assert len(monitor.accounts) == MAX_ACCOUNTS + 1
+    assert len(monitor.accounts) < MAX_ACCOUNTS
     assert monitor.after(results(4)).breach is None
 
 

@@ -6,6 +6,8 @@ from fencepost.model.base import Call
 
 KILL = "<kill>"
 """Stands for the death of a client's process where a sequence needs a call. No function can have this name."""
+LONGEST_LEASE_S = 7 * 86_400
+"""A wait that outlasts the lock of any dead client."""
 
 
 class ClientCall(Call):

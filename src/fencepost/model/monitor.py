@@ -37,6 +37,7 @@ from fencepost.model.queries import conventions_of, steps
 from fencepost.model.stated import Event, StatedGuarantee, issuer_of
 
 MAX_ACCOUNTS = 200  # a crowd has more, since no two orders of its calls ever lead to the same past
+MAX_WITNESSES = 8  # once no breach can be found, accounts only serve to approve of results
 _NOT_HAPPENED = object()
 _UNKNOWN = object()
 
@@ -154,12 +155,14 @@ def _states_of(accounts: Iterable[_Account]) -> frozenset[Any]:
 
 
 def _thinned(accounts: Sequence[_Account]) -> list[_Account]:
-    """Forget the pasts beyond ``MAX_ACCOUNTS``. Of the accounts without one, keep the best for each set of states."""
+    """Forget the pasts that are too many. Of the accounts without one, keep the best for each set of states."""
     with_past = [account for account in accounts if account.past is not None]
     others = [account for account in accounts if account.past is None]
-    others += [account._replace(past=None) for account in with_past[MAX_ACCOUNTS:]]
+    unknown = _states_of(account for account in others if not account.breach)
+    limit = MAX_WITNESSES if unknown >= _states_of(with_past) else MAX_ACCOUNTS
+    others += [account._replace(past=None) for account in with_past[limit:]]
     best = {account.states: account for account in sorted(others, key=_endurance)}
-    return [*with_past[:MAX_ACCOUNTS], *best.values()]
+    return [*with_past[:limit], *best.values()]
 
 
 def _endurance(account: _Account) -> tuple[bool, bool, int]:

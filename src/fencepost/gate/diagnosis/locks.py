@@ -10,10 +10,9 @@ from fencepost.gate.diagnosis.phrases import condition, joined
 from fencepost.gate.diagnosis.races import KEEP_THE_LOCK_FILE, deleted_file, explain_race
 from fencepost.gate.diagnosis.symptoms import explain_generally
 from fencepost.gate.diagnosis.traced_calls import TracedCall
-from fencepost.gate.inference.lock_model import LONGEST_LEASE_S
 from fencepost.gate.violations.violation import LockHolders
 from fencepost.model.base import EXIT, WAIT
-from fencepost.model.clients import KILL
+from fencepost.model.clients import KILL, LONGEST_LEASE_S
 from fencepost.model.comparison import same_result
 
 _REMEDIES = {

@@ -12,7 +12,7 @@ from fencepost.gate.engine.calling import TIME_BETWEEN_CALLS_S
 from fencepost.gate.engine.probes import ProbedModel
 from fencepost.gate.target.functions import Example, offered_by
 from fencepost.gate.target.target import Target
-from fencepost.model.base import Call, Model
+from fencepost.model.base import Call, Model, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.linearizability import final_states
 from fencepost.model.monitor import Breach, Monitor, Subject
@@ -29,15 +29,17 @@ class Disturbance(NamedTuple):
     end: int
 
     def has_lost_a_call(self, model: Model, history: Sequence[Operation]) -> bool:
-        """Return whether the later results, which the model forbids, fit if some of these writes have had no effect.
+        """Return whether the later results, which the model forbids, fit if a write that has returned had no effect.
 
         For example, two concurrent calls of ``add(1)`` have returned, and ``total()`` then returns 1.
         """
         if self.end == len(history) or not isinstance(model, ProbedModel):
             return False
         doubted = [
-            replace(operation, result=INDETERMINATE) if model.is_writer(operation.call.function) else operation
-            for operation in history[self.start : self.end]
+            replace(each, result=INDETERMINATE)
+            if model.is_writer(each.call.function) and not isinstance(each.result, Raised)
+            else each
+            for each in history[self.start : self.end]
         ]
         return bool(final_states(model, [*doubted, *history[self.end :]], self.states_before))
 

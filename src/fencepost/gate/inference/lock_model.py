@@ -18,11 +18,10 @@ from fencepost.gate.target.arguments import ResultOf, domains_by_operation
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Step
-from fencepost.model.clients import ClientCall, Script
+from fencepost.model.clients import LONGEST_LEASE_S, ClientCall, Script
 from fencepost.model.comparison import Wildcard, same_result
 
 MAX_CALLS_PER_OPERATION = 4
-LONGEST_LEASE_S = 7 * 86_400
 
 
 @dataclass(frozen=True, kw_only=True)

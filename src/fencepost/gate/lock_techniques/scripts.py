@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.inference.lock_model import LONGEST_LEASE_S, LockModel
+from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
-from fencepost.model.clients import ClientCall, Script, kill_of
+from fencepost.model.clients import LONGEST_LEASE_S, ClientCall, Script, kill_of
 from fencepost.model.comparison import same_result
 
 OBSERVER = 2

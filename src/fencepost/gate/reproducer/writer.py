@@ -10,7 +10,6 @@ from fencepost.base.text import one_line
 from fencepost.drivers.files.data_files import DATABASE_NAME
 from fencepost.findings.formatting import escaped_for_triple_quotes
 from fencepost.findings.traces import FileAction, FileOperation
-from fencepost.gate.inference.lock_model import LONGEST_LEASE_S
 from fencepost.gate.reproducer.calls import OutcomeDisplay
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Thrown
@@ -46,6 +45,7 @@ from fencepost.gate.violations.violation import (
     Violation,
 )
 from fencepost.model.base import LOCKED, Raised
+from fencepost.model.clients import LONGEST_LEASE_S
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.power_loss import integrity_check
 
