@@ -17,7 +17,7 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique
-from fencepost.gate.techniques.stated import KEPT, SEQUENCES, Stated
+from fencepost.gate.techniques.guarantees import KEPT, SEQUENCES, Stated
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.conventions import Guarantee
 from fencepost.model.queues.calls import Calls

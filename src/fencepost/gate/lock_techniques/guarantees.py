@@ -8,7 +8,7 @@ from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.lock_techniques.scripts import OBSERVER
 from fencepost.gate.lock_techniques.trials import LockTrial, trial_after
-from fencepost.gate.techniques.stated import Stated
+from fencepost.gate.techniques.guarantees import Stated
 from fencepost.model.base import Call
 from fencepost.model.clients import ClientCall
 from fencepost.model.history import Operation
