@@ -66,6 +66,7 @@ EVERY_ATTEMPT = Check("raised", "every attempt")
 FIRST_ATTEMPT = Check("raised", "the first attempt")
 KILL = Check("killed", "a failed job")
 PAUSE = Check("held_up", "a failed job")
+PENDING_RETRY = Check("held_up", "a pending retry")
 BACKLOG = Check("together", "backlog")
 
 
@@ -75,7 +76,9 @@ def result_of(directory, source, check):
         return runner.run(check)
 
 
-@pytest.mark.parametrize("check", [EVERY_ATTEMPT, FIRST_ATTEMPT, KILL, PAUSE, BACKLOG], ids=lambda check: check.name)
+@pytest.mark.parametrize(
+    "check", [EVERY_ATTEMPT, FIRST_ATTEMPT, KILL, PAUSE, PENDING_RETRY, BACKLOG], ids=lambda check: check.name
+)
 def test_a_correct_worker_passes(tmp_path, check):
     assert_passed(result_of(tmp_path, CORRECT, check))
 
@@ -102,7 +105,7 @@ def test_a_correct_worker_passes(tmp_path, check):
         pytest.param(
             "WHERE name = :job AND {DUE}",
             "WHERE name = :job AND status = 'open' AND alive_at <= :now - 60",
-            PAUSE,
+            PENDING_RETRY,
             Status.FAILED,
             Kind.EARLY_RETRY,
             id="the claim ignores the back-off",
@@ -121,6 +124,14 @@ def test_a_bug_is_found(tmp_path, old, new, check, status, kind):
     result = result_of(tmp_path, replace_once(CORRECT, old, new), check)
     assert result.status is status, result.message
     assert result.finding.diagnostic.kind is kind, result.message
+
+
+def test_a_missing_fence_does_not_hide_an_early_retry(tmp_path):
+    source = replace_once(CORRECT, '"{retry} WHERE {FENCE}"', '"{retry} WHERE name = :job"')
+    source = replace_once(source, "name = :job AND {DUE}", "name = :job AND status = 'open' AND alive_at <= :now - 60")
+    with runner_for(tmp_path, source) as runner:
+        kinds = [runner.run(check).finding.diagnostic.kind for check in (PAUSE, PENDING_RETRY)]
+    assert kinds == [Kind.STALE_WRITE, Kind.EARLY_RETRY]
 
 
 def test_a_worker_is_paused_once_its_read_no_longer_locks_out_the_others(tmp_path):
