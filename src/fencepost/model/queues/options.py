@@ -1,5 +1,6 @@
 """The options with which a check file asks for the guarantees of a queue."""
 
+import keyword
 import math
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -38,9 +39,8 @@ class QueueGuarantees:
         if self.attempts is not None and not (type(self.attempts) is int and 1 <= self.attempts <= MAX_STATED_ATTEMPTS):
             raise ConfigError(f"attempts must be a number from 1 to {MAX_STATED_ATTEMPTS}, not {self.attempts!r}")
         # The functions of the check file are not defined yet, so any identifier may turn out to be a guarantee.
-        self.require_known_names(
-            [name for name in names_in(self.waive) if isinstance(name, str) and name.isidentifier()]
-        )
+        names = map(str, names_in(self.waive))
+        self.require_known_names([name for name in names if name.isidentifier() and not keyword.iskeyword(name)])
         if both := _named(self.waive) & self.required:
             raise ConfigError(f"{min(guarantee.name for guarantee in both)} cannot be both waived and required")
 
