@@ -24,7 +24,7 @@ CORRECT = {
     leased.Raises: f"{USUAL}, claim() raises Empty if there is no job",
     leased.ChangesTickets: USUAL,
     leased.FencesByWorker: USUAL,
-    leased.RunsOneJobAtATime: USUAL,
+    leased.RunsOneJobAtATime: f"{USUAL}, jobs run one at a time",
     leased.DelaysNewJobs: USUAL,
     leased.TellsWhetherItRetries: USUAL,
     leased.SweepsInClaim: USUAL,
@@ -239,6 +239,7 @@ def test_a_shipped_queue_keeps_every_guarantee(file):
             "there is no cancel()",
             "put() offers no delay_s",
             "no function but ack() ends a job",
+            "a held job keeps no other back",
         }
         assert {name: result.message for name, result in problems_of(runner, runner.checks).items()} == {}
 
@@ -295,7 +296,7 @@ def test_a_run_ends_with_the_table_and_the_reproducer_needs_no_waiting(tmp_path)
     for row in ("one-holder kept", "stale-nack broken", "extend-holds waived", "as-stated not tried neither lease_s"):
         assert row in output
     assert 'if that is enough, write QueueGuarantees(waive="fence")' in output
-    assert "not judged: the order of the jobs, " in output
+    assert "not judged: whatever needs a third job; " in output
     assert "not checked: mine.py:12: fail() is never called, since the roles are put, " in output
     assert re.search(r"searched: \S+ sequences .* one-holder kept .*? \(\S+ sequences, no race, no kill\)", output)
 
