@@ -167,11 +167,13 @@ def _plan(options: ChaosOptions, log: NoticeLog) -> Plan:
         selected = _selected_techniques(options, runner)
         searched = [(check, runner.run(check)) for check in runner.checks if check.technique == SEQUENTIAL]
     sequential = [(check, result) for check, result in searched if result.status.is_problem]
-    return Plan(runner.techniques, selected, runner.survey, sequential)
+    return Plan(runner.ready.techniques, selected, runner.ready.survey, sequential)
 
 
 def _selected_techniques(options: ChaosOptions, runner: Runner) -> list[str]:
-    available = sorted({check.technique for check in runner.checks if runner.techniques[check.technique].in_chaos})
+    available = sorted(
+        {check.technique for check in runner.checks if runner.ready.techniques[check.technique].in_chaos}
+    )
     if not available:
         raise ConfigError(f"{options.file}: no technique of `fencepost chaos` applies to this file")
     wanted = options.techniques or available

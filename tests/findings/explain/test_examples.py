@@ -26,7 +26,7 @@ def run_check(directory, source, name, **limits):
     path = directory / EXAMPLE_FILE
     path.write_text(source)
     with Runner(path) as runner:
-        checks = {check.name: check for check in [*runner.checks, *runner.extra_checks]}
+        checks = {check.name: check for check in [*runner.checks, *runner.ready.extra_checks]}
         return runner.run(replace(checks[name], seed=1, **limits))
 
 

@@ -33,7 +33,7 @@ def contract(exercise):
 @pytest.fixture(scope="module")
 def techniques(exercise):
     with Runner(ROOT / f"{exercise}.py") as runner:
-        return set(runner.techniques)
+        return set(runner.ready.techniques)
 
 
 @pytest.fixture(scope="module")

@@ -61,7 +61,7 @@ def test_the_verdict_names_the_operation_and_the_clock_is_not_blamed(tmp_path):
 
 def test_a_further_runner_verifies_its_own_model(tmp_path):
     with Runner(write_check_file(tmp_path, RIDES + READERS["listing"])) as runner:
-        assert runner.must_repeat
+        assert runner.ready.must_repeat
 
 
 def test_the_order_of_rows_with_random_ids_counts_if_it_repeats(tmp_path):

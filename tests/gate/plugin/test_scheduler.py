@@ -18,26 +18,32 @@ def items(names, execute=lambda: None, priority=Priority.ORDINARY):
     return [SimpleNamespace(path=name[0], nodeid=name, check=check, execute=execute) for name in names.split()]
 
 
+def scheduler_of(checks, previous_failures):
+    scheduler = CheckScheduler(previous_failures)
+    scheduler.add(checks)
+    return scheduler
+
+
 def execute(scheduler, count):
     return [scheduler.execute_next().nodeid for _ in range(count)]
 
 
 def test_files_take_turns_after_the_previous_failures():
-    scheduler = CheckScheduler(items("a1 a2 a3 a4 b1 b2 b3 c1"), previous_failures=["b2", "b3"])
+    scheduler = scheduler_of(items("a1 a2 a3 a4 b1 b2 b3 c1"), previous_failures=["b2", "b3"])
     assert execute(scheduler, 8) == ["b2", "b3", "a1", "c1", "a2", "b1", "a3", "a4"]
 
 
 def test_a_busy_file_gets_another_check_only_if_no_other_file_has_any():
     during_a1 = []
     slow = items("a1", execute=lambda: during_a1.extend(execute(scheduler, 4)))
-    scheduler = CheckScheduler([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
+    scheduler = scheduler_of([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
     scheduler.execute_next()
     assert during_a1 == ["b1", "b2", "b3", "a2"]
 
 
 def test_the_priority_orders_the_checks_of_a_file_after_the_previous_failures():
     checks = [*items("a1 a2"), *items("a3 a4", priority=Priority.CHEAP), *items("a5", priority=Priority.LIKELY)]
-    assert execute(CheckScheduler(checks, previous_failures=["a2"]), 5) == ["a2", "a5", "a3", "a4", "a1"]
+    assert execute(scheduler_of(checks, previous_failures=["a2"]), 5) == ["a2", "a5", "a3", "a4", "a1"]
 
 
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.booleans())))
@@ -45,7 +51,7 @@ def test_each_check_runs_once_with_failures_first_and_otherwise_in_the_order_of_
     has_failed = {f"{file}{number}": failed for number, (file, failed) in enumerate(checks)}
     failures = [name for name in has_failed if has_failed[name]]
     others = [name for name in has_failed if not has_failed[name]]
-    order = execute(CheckScheduler(items(" ".join(has_failed)), failures), len(checks))
+    order = execute(scheduler_of(items(" ".join(has_failed)), failures), len(checks))
     assert set(order[: len(failures)]) == set(failures)
     for file in "abc":
         expected = [name for name in failures + others if name.startswith(file)]

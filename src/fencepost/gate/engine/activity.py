@@ -8,7 +8,7 @@ from struct import Struct
 
 from fencepost.storage.interception.failpoints import raise_deferred
 
-_RECORD = Struct("d256p??")  # the fields of ``Activity``; a longer call is truncated
+_RECORD = Struct("d256p???")  # the fields of ``Activity``; a longer call is truncated
 _EMPTY_RECORD = bytes(_RECORD.size)
 
 
@@ -21,6 +21,8 @@ class Activity:
     on_reused_handle: bool = False
     waits_forever: bool = False
     """Whether the call has waited so long on the virtual clock that more real time would make no difference."""
+    waits_for_a_runner: bool = False
+    """Whether another runner has the work that is needed next. Its own supervisor will end that if it hangs."""
 
 
 class ActivityMonitor:
@@ -38,13 +40,16 @@ class ActivityMonitor:
 
         At its end, the context raises any error that a proxy's thread has met on behalf of the call.
         """
-        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle, False)  # noqa: FBT003
+        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle, 0, 0)
         return _Running(self._memory, record)
+
+    def waiting_for_a_runner(self) -> AbstractContextManager[None]:
+        """Return a context in which this process may make no progress for any time."""
+        return _Running(self._memory, _pack(Activity(waits_for_a_runner=True)))
 
     def show(self, activity: Activity) -> None:
         """Replace the current activity. Calls that take turns need this, since they do not end in reverse order."""
-        call = activity.call.encode(errors="replace")
-        self._memory[:] = _RECORD.pack(activity.started, call, activity.on_reused_handle, activity.waits_forever)
+        self._memory[:] = _pack(activity)
 
     def note_endless_wait(self) -> None:
         """Tell the supervisor that the current call will never return."""
@@ -52,8 +57,8 @@ class ActivityMonitor:
 
     def current(self) -> Activity:
         """Return the call in progress, in this process or in one of its forks."""
-        started, call, on_reused_handle, waits_forever = _RECORD.unpack(self._memory[:])
-        return Activity(started, call.decode(errors="replace"), on_reused_handle, waits_forever)
+        started, call, *flags = _RECORD.unpack(self._memory[:])
+        return Activity(started, call.decode(errors="replace"), *flags)
 
     def clear(self) -> None:
         """Forget the current activity, because its process was killed."""
@@ -62,6 +67,11 @@ class ActivityMonitor:
     def detach(self) -> None:
         """Stop sharing: the calls of this process are invisible to the supervisor from now on."""
         self._memory = mmap.mmap(-1, _RECORD.size)
+
+
+def _pack(activity: Activity) -> bytes:
+    flags = activity.on_reused_handle, activity.waits_forever, activity.waits_for_a_runner
+    return _RECORD.pack(activity.started, activity.call.encode(errors="replace"), *flags)
 
 
 class _Running:

@@ -40,6 +40,8 @@ class CheckCoverage:
     """The races whose schedules have been explored, completely or in part."""
     limit: str = ""
     """What the method of the technique has left out, if it tried something else."""
+    reuse_obstacle: str = ""
+    """Why the trials of another process, which this check counts, had to open new handles."""
 
 
 @dataclass(kw_only=True)

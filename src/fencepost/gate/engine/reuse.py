@@ -12,24 +12,40 @@ from fencepost.gate.engine.clients import Clients
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.explore import Scenario
 
+# Why handles are not reused. ``-v`` shows that.
+ALONE = "ALONE allows only one at a time"
+RECOVERS = "open() recovers unfinished work"
+HUNG_ON_REUSED = "a call has hung on a used one"
+FAILED_ON_REUSED = "a trial has failed only on used ones"
+
+
+def obstacle_in(error: Exception) -> str:
+    """Explain an error of a trial on reused handles. An ``OSError`` is the storage's, since a call's is a result."""
+    return (
+        f"the storage cannot be reset under them: {error.strerror or error}"
+        if isinstance(error, OSError)
+        else FAILED_ON_REUSED
+    )
+
 
 class HandleReuse:
     """Runs trials on reused or on new handles."""
 
-    def __init__(self, clients: Clients, *, is_allowed: bool) -> None:
+    def __init__(self, clients: Clients, *, obstacle: str) -> None:
         self.is_active = False
         """Whether the current trial keeps its handles open when the storage is restored or read."""
+        self.obstacle = obstacle
+        """Why handles are not reused. It is empty until a trial behaves differently on reused ones."""
         self._clients = clients
-        self._is_allowed = is_allowed  # until a trial behaves differently on reused handles
         self._tried: set[Hashable] = set()
 
     @property
     def is_allowed(self) -> bool:
-        return self._is_allowed
+        return not self.obstacle
 
-    def forbid(self) -> None:
+    def forbid(self, obstacle: str) -> None:
         """Use only new handles from now on, because reused ones may have made a difference."""
-        self._is_allowed = False
+        self.obstacle = self.obstacle or obstacle
 
     def on_reused_handles(self) -> AbstractContextManager[None]:
         """Return a context for a trial that keeps the open handles. If it fails, repeat it on new ones."""
@@ -45,12 +61,12 @@ class HandleReuse:
         A trial returns a false value if its call did not reach the fault. Such a trial is repeated on new handles, too,
         because a first call on a handle may pass more failpoints.
         """
-        if may_reuse and self._is_allowed:
+        if may_reuse and self.is_allowed:
             try:
                 with self.on_reused_handles():
                     result = trial()
-            except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
-                self._is_allowed = False
+            except Exception as error:  # noqa: BLE001 - if the failure is real, it comes back on new handles
+                self.forbid(obstacle_in(error))
             else:
                 if result:
                     return result
@@ -67,8 +83,8 @@ class HandleReuse:
     def survey[ResultT](self, scenario: Scenario, dry_run: Callable[[], ResultT]) -> ResultT:
         """Return the result of a dry run on new handles. Stop reusing handles if its result on used ones differs."""
         found = dry_run()
-        if isinstance(scenario.call, CancelledCall):  # a cancelled task may leave anything behind in its handle
-            self._is_allowed = False
-        if self._is_allowed and self.run(dry_run, may_reuse=True) != found:
-            self._is_allowed = False
+        if isinstance(scenario.call, CancelledCall):
+            self.forbid("a cancelled task may leave anything behind in one")
+        if self.is_allowed and self.run(dry_run, may_reuse=True) != found:
+            self.forbid("a call takes other steps on a used one")
         return found

@@ -19,7 +19,7 @@ from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.engine.monitoring import monitor_of
 from fencepost.gate.engine.observer import Observer
 from fencepost.gate.engine.restarts import Restarts
-from fencepost.gate.engine.reuse import HandleReuse
+from fencepost.gate.engine.reuse import ALONE, HUNG_ON_REUSED, RECOVERS, HandleReuse
 from fencepost.gate.engine.seating import Seating
 from fencepost.gate.engine.snapshots import NEVER_OPENED, Prefix, Snapshots
 from fencepost.gate.engine.tasks import TaskRunner
@@ -92,9 +92,13 @@ class Session:
         )
         self.tasks = TaskRunner(target, self.clients, self.call_log, activity)
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.call_log)
-        needs_new_handles = target.options.single_client or bool(target.recovered_parts)
-        may_reuse_handles &= target.traits.may_reuse_handles
-        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not needs_new_handles)
+        obstacles = {
+            ALONE: target.options.single_client,
+            RECOVERS: bool(target.recovered_parts),
+            HUNG_ON_REUSED: not may_reuse_handles,
+        }
+        obstacle = next((text for text, applies in obstacles.items() if applies), target.traits.reuse_obstacle)
+        self.reuse = HandleReuse(self.clients, obstacle=obstacle)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.call_log)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.call_log)
         self.effect_oracle: EffectOracle | None = None

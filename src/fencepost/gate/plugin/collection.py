@@ -6,9 +6,10 @@ files and directories.
 
 import os
 import re
+import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,17 +23,23 @@ from fencepost.gate.report import messages
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome
 from fencepost.gate.report.presentation import outcome_text
 from fencepost.gate.report.verdict import passes
-from fencepost.gate.results import Check, GuaranteeTable, Result, Status
-from fencepost.gate.runner import Runner, RunnerContext
-from fencepost.gate.runner.protocol import TechniqueInfo
+from fencepost.gate.results import SEARCH, Check, Result, Status
+from fencepost.gate.runner import RunnerContext
+from fencepost.gate.runner.pool import RunnerPool
+from fencepost.gate.runner.protocol import Ready
 
 NUMBER_SIGN = "\N{MASCULINE ORDINAL INDICATOR}"  # pytest allows only letters and a few signs, and this is a letter
 WHOLE_FILE = ""
 """The selector of a ``FILE`` that is not followed by ``::CHECK``."""
+SEARCH_CHECK = Check("guarantees", SEARCH)
 
 
 class TargetFile(pytest.File):
-    """A file under test. It reuses its runners, and starts another one whenever all of them are busy."""
+    """A file under test.
+
+    The checks of a queue follow from its search. While that is under way, ``collect`` yields only those that may fail
+    already, so that the first finding need not wait. Call it again after each ``SearchTurn`` and each such check.
+    """
 
     def __init__(
         self, *, label: str, selectors: Sequence[str], settings: GateSettings, context: RunnerContext, **keywords: Any
@@ -40,43 +47,80 @@ class TargetFile(pytest.File):
         super().__init__(**keywords)
         self.label = label  # the name of the file in reports
         self.settings = settings
-        self.guarantees: GuaranteeTable | None = None
+        self.ready = Ready(checks=[], extra_checks=[], techniques={})
         self._selectors = selectors  # what follows "::" on the command line: a technique, or the name of a check
         self._context = context
         self._exercise = settings.exercises.get(str(self.path))
-        self._idle_runners: list[Runner] = []
-        self._techniques: dict[str, TechniqueInfo] = {}
-        self._is_known_to_repeat = False
-        self._survey = ""
-        self._load_error: ConfigError | None = None
+        self._error: ConfigError | None = None
+        self._tried_early: dict[str, bool] = {}  # by the name of a check: whether it has failed
+        self._search_s = 0.0
+        run_settings = replace(
+            settings.acceptance.added_to(settings.run_settings, self.path),
+            exercise=self._exercise,
+            effort=settings.effort,
+            starts_with_saved=all(selector.endswith("]") for selector in selectors),  # each names a single check
+        )
+        self.runners = RunnerPool(self.path, run_settings, context)
+        self.config.add_cleanup(self.runners.close)
 
     def load(self) -> None:
         """Start the first runner, which knows the checks of the file. Call this before ``collect``."""
         try:
-            runner = self._start_runner()
+            with self.runners.borrow() as runner:
+                self.ready = runner.ready
         except ConfigError as error:
-            self._load_error = error
+            self._error = error
+
+    @property
+    def needs_search(self) -> bool:
+        """Whether the search of a queue must go on, because not every selected check has failed without it."""
+        has_failed = [self._tried_early.get(selector) for selector in self._selectors]
+        return self.ready.searchers > 0 and not self._error and not all(has_failed)
+
+    def search_turns(self) -> list[SearchTurn]:
+        count = min(self.settings.jobs, self.ready.searchers) if self.needs_search else 0
+        return [SearchTurn(self, self.ready) for _ in range(count)]
+
+    def end_turn(self, turn: SearchTurn) -> bool:
+        """Return whether there is news. Of the turns from the same start, only the first to end has any."""
+        self._search_s += turn.seconds
+        if isinstance(turn.outcome, ConfigError):
+            self._error = self._error or turn.outcome
+        elif turn.outcome and turn.start is self.ready:
+            self.ready = turn.outcome
         else:
-            self._idle_runners.append(runner)
-            self._techniques = runner.techniques
-            self._is_known_to_repeat = not runner.must_repeat
-            self._survey = runner.survey
-            self.guarantees = runner.guarantees
+            return False
+        return True
+
+    def counts(self, item: CheckItem) -> bool:
+        """Return whether the outcome of a check stands. One that has not failed early runs again after the search."""
+        if not item.ready.searchers or item.check.technique == UNJUDGED:
+            return True
+        has_failed = self._tried_early[item.name] = item.outcome.result.status is Status.FAILED
+        return has_failed
 
     def collect(self) -> Iterator[CheckItem]:
-        if self._load_error:
-            yield self.unjudged_item(Result.from_config_error(self._load_error))
+        if self._error:
+            yield self.unjudged_item(Result.from_config_error(self._error))
             return
-        runner = self._idle_runners[0]
-        named_extras = [check for check in runner.extra_checks if check.name in self._selectors]
-        checks = list(dict.fromkeys([*runner.checks, *named_extras]))
         for selector in self._selectors:
-            selected = [check for check in checks if selector in (WHOLE_FILE, check.name, check.technique)]
-            if not selected:
-                message = messages.unknown_check(self.label, selector, _similar_names(selector, checks))
+            selected = self._checks_of(selector)
+            if self.ready.searchers:
+                selected = [check for check in selected if check.name not in self._tried_early]
+            elif not selected:
+                message = messages.unknown_check(self.label, selector, _similar_names(selector, self.ready.checks))
                 yield self.unjudged_item(Result(Status.ERROR, message), name=selector)
             for check in selected:
                 yield CheckItem.from_parent(self, name=check.name, file=self, check=check)
+
+    @property
+    def selected_names(self) -> list[str]:
+        return [check.name for selector in self._selectors for check in self._checks_of(selector)]
+
+    def _checks_of(self, selector: str) -> list[Check]:
+        named_extras = [check for check in self.ready.extra_checks if check.name in self._selectors]
+        checks = dict.fromkeys([*self.ready.checks, *named_extras])
+        return [check for check in checks if selector in (WHOLE_FILE, check.name, check.technique)]
 
     def unjudged_item(self, error: Result, name: str = UNJUDGED) -> CheckItem:
         """Return an item that runs nothing, and only reports why the file has no verdict."""
@@ -84,17 +128,17 @@ class TargetFile(pytest.File):
             self, name=name, file=self, check=Check(UNJUDGED, part=""), result=error.printable()
         )
 
-    def run_check(self, check: Check, test_id: str) -> Result:
+    def run_check(self, check: Check, test_id: str, survey: str) -> Result:
         """Run a check, and turn any exception into a result. Several threads may call this at the same time."""
         try:
-            runner = self._take_runner()
-            result = runner.run(check)
+            result = self.runners.run(check, survey)
         except ConfigError as error:
             return Result.from_config_error(error)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not stop the other checks
             self._context.on_notice(Notice.internal_error(error, f"in {test_id}"))
             return Result(Status.ERROR, messages.internal_error(error)).printable()
-        self._idle_runners.append(runner)
+        if check.name == SEARCH_CHECK.name:
+            result = replace(result, seconds=result.seconds + self._search_s)
         if is_known(self.settings.known, self.path, check.technique, result):
             return replace(result, status=Status.KNOWN)
         return result
@@ -104,30 +148,39 @@ class TargetFile(pytest.File):
         arguments = list(self.settings.arguments_to_repeat)
         if self._exercise:
             arguments += [f"--{self._exercise}", self.nodeid]
-        technique = self._techniques.get(check.technique)
+        technique = self.ready.techniques.get(check.technique)
         summary = technique.summary if technique else ""
         name = known_name(self.path, check.technique, result, self.settings.project)
         outcome = CheckOutcome(test_id, check, result, self.label, arguments, summary, known_name=name)
         return self.settings.acceptance.judge(outcome, self.path, accept_all=self.settings.accept).unless_contradicted()
 
-    def _take_runner(self) -> Runner:
-        try:
-            return self._idle_runners.pop()  # atomic, unlike a test for emptiness followed by a pop
-        except IndexError:
-            return self._start_runner()
 
-    def _start_runner(self) -> Runner:
-        settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
-        settings = replace(
-            settings,
-            exercise=self._exercise,
-            effort=self.settings.effort,
-            is_known_to_repeat=self._is_known_to_repeat,
-            survey=self._survey,
-        )
-        runner = Runner(self.path, settings, self._context)
-        self.config.add_cleanup(runner.close)
-        return runner
+@dataclass(eq=False)
+class SearchTurn:
+    """One runner's share of a queue's search, up to the next point at which there is more to show."""
+
+    file: TargetFile
+    start: Ready
+    outcome: Ready | ConfigError | None = None
+    """None if the turn was not needed."""
+    seconds: float = 0
+    nodeid: str = ""
+    check: Check = SEARCH_CHECK
+
+    @property
+    def path(self) -> Path:
+        return self.file.path
+
+    def execute(self) -> None:
+        if self.start is not self.file.ready or not self.file.needs_search:
+            return
+        try:
+            with self.file.runners.borrow() as runner:
+                started = time.monotonic()
+                self.outcome = runner.follow(self.start.survey, goes_on=True)
+                self.seconds = time.monotonic() - started
+        except ConfigError as error:
+            self.outcome = error
 
 
 class CheckItem(pytest.Item):
@@ -143,11 +196,12 @@ class CheckItem(pytest.Item):
     def __init__(self, *, file: TargetFile, check: Check, result: Result | None = None, **keywords: Any) -> None:
         super().__init__(**keywords)
         self.file = file
+        self.ready = file.ready
         self.check = replace(check, seed=file.settings.seed, effort=file.settings.effort)
         self._fixed_result = result
 
     def execute(self) -> None:
-        result = self._fixed_result or self.file.run_check(self.check, self.nodeid)
+        result = self._fixed_result or self.file.run_check(self.check, self.nodeid, self.ready.survey)
         self.outcome = self.file.make_outcome(self.nodeid, self.check, result)
 
     def runtest(self) -> None:

@@ -1,10 +1,9 @@
 """The hooks of the plugin, in the order in which pytest calls them."""
 
-import queue
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,21 +17,28 @@ from fencepost.findings.accepted import AcceptedGateFinding
 from fencepost.findings.display import Display, Progress
 from fencepost.findings.paths import relative_path
 from fencepost.gate.plugin import known
-from fencepost.gate.plugin.collection import CheckItem, TargetFile, adapt_keywords, target_files
+from fencepost.gate.plugin.collection import (
+    SEARCH_CHECK,
+    CheckItem,
+    SearchTurn,
+    TargetFile,
+    adapt_keywords,
+    target_files,
+)
 from fencepost.gate.plugin.scheduler import CheckScheduler
 from fencepost.gate.plugin.settings import GateSettings
+from fencepost.gate.plugin.threads import Threads
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.guarantees import summarize
 from fencepost.gate.report.issue import issue_lines
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, CheckOutcome, path_of
-from fencepost.gate.report.progress import gate_progress, loading_progress
+from fencepost.gate.report.progress import gate_progress, loading_progress, search_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_unknown, gaps_in
 from fencepost.gate.results import Result, Status
 from fencepost.gate.runner import RunnerContext
 
-POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
 QUIET = -2  # the verbosity at which pytest prints nothing of its own; gate.ini starts from it
 COLOR_CHOICES = {"yes": True, "no": False, "auto": None}
 
@@ -49,6 +55,8 @@ class GatePlugin:
         self._log = NoticeLog(settings.results)
         self._runner_context = RunnerContext(policy=settings.policy, on_notice=self._log.add)
         self._pool = ThreadPoolExecutor(settings.jobs)
+        self._threads: Threads[CheckItem | SearchTurn] = Threads(self._pool)
+        self._scheduler: CheckScheduler[CheckItem | SearchTurn] = CheckScheduler(settings.previous_failures)
         self._files: list[TargetFile] = []
         self._initial_sources: dict[Path, bytes] = {}
         self._pending: dict[str, CheckItem] = {}  # the selected checks that have no outcome yet, by test id
@@ -77,20 +85,21 @@ class GatePlugin:
         self._initial_sources = self._read_sources()
 
     def pytest_collection(self, session: pytest.Session) -> bool:
-        """Load all files in parallel, and make an item of each selected check."""
+        """Load all files in parallel, and make an item of each selected check that is known by then."""
         self._files = target_files(session, self._selections, self._settings, self._runner_context)
-        loaders = [file.load for file in self._files]
-        list(self._run_in_pool(loaders, lambda: loading_progress(self._elapsed_s())))
+        loaders: Threads[None] = Threads(self._pool)
+        for file in self._files:
+            loaders.submit(file.load)
+        list(loaders.results(lambda: self._show(loading_progress(self._elapsed_s()))))
+        if session.config.option.keyword or session.config.option.collectonly:  # they need the names of all checks
+            self._finish_searches()
+        self._display.clear_progress()
         self._loading_s = self._elapsed_s()
 
-        unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
-        items = [item for item in unique_items.values() if item.check.technique != UNJUDGED]
-        session.config.option.keyword = adapt_keywords(session.config.option.keyword, items)
-        session.config.hook.pytest_collection_modifyitems(session=session, config=session.config, items=items)
-        # A file that cannot be loaded is never deselected.
-        items[:0] = [item for item in unique_items.values() if item.check.technique == UNJUDGED]
-        session.items = list(items)
-        session.testscollected = len(items)
+        items = [item for file in self._files for item in file.collect()]
+        checks = [item for item in items if item.check.technique != UNJUDGED]
+        session.config.option.keyword = adapt_keywords(session.config.option.keyword, checks)
+        self._select(session, items)
         session.config.hook.pytest_collection_finish(session=session)
         return True
 
@@ -98,18 +107,30 @@ class GatePlugin:
         self._may_omit_checks = True
 
     def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
-        """Run the checks, and record each as soon as it finishes."""
-        items = [item for item in session.items if isinstance(item, CheckItem)]
-        self._pending = {item.nodeid: item for item in items}
+        """Run the checks, and record each as soon as it finishes. The search of a queue adds more on the way."""
         if session.config.option.collectonly:
             return None  # leave that to pytest's own loop
 
-        scheduler = CheckScheduler(items, self._settings.previous_failures)
-        for item in self._run_in_pool([scheduler.execute_next] * len(items), self._progress):
-            self._record(item)
+        self._schedule([*self._pending.values(), *(turn for file in self._files for turn in file.search_turns())])
+        for work in self._threads.results(lambda: self._show(self._progress())):
+            file = work.file
+            if isinstance(work, SearchTurn):
+                if file.end_turn(work):
+                    self._loading_s = self._elapsed_s()
+                    self._schedule([*self._select(session, file.collect()), *file.search_turns()])
+            elif file.counts(work):
+                self._record(work)
+            else:
+                del self._pending[work.nodeid]
+                session.items.remove(work)
+                self._schedule(self._select(session, file.collect()))
             if session.shouldfail:  # -x or --maxfail
                 self._may_omit_checks = True
                 raise session.Failed(session.shouldfail)
+            if self._is_finished:  # a turn may still be running, but is no longer needed
+                break
+            if file.needs_search:  # the run will be long, so even a log should not wait for its next line
+                self._display.announce(self._progress().headlines)
         for file in self._files:
             self._tell_pytest_of_gaps(file)
         return True
@@ -141,19 +162,20 @@ class GatePlugin:
         self._pool.shutdown(wait=False, cancel_futures=True)
         _suppress_banners(session)
         try:
+            self._display.clear_progress()
             self._display.write(*self._log.take_unprinted())
             verdict = self._decide()
             if self._settings.accept:
                 verdict = self._accept(verdict)
             session.exitstatus = verdict.exit_status
-            self._report(verdict, session)
+            self._report(verdict)
         finally:
             self._pool.shutdown()
 
     @property
     def _is_finished(self) -> bool:
         """Whether each selected check has an outcome."""
-        return not (self._pending or self._was_aborted)
+        return not (self._pending or self._was_aborted or any(file.needs_search for file in self._files))
 
     @property
     def _ran_all_checks(self) -> bool:
@@ -165,41 +187,41 @@ class GatePlugin:
         paths = {path_of(selection) for selection in self._selections}
         return {path: path.read_bytes() for path in paths if path.is_file()}
 
-    def _run_in_pool[T](self, functions: Sequence[Callable[[], T]], progress: Callable[[], Progress]) -> Iterator[T]:
-        """Yield the result of each function once it has one, and print warnings and progress in the meantime.
+    def _select(self, session: pytest.Session, items: Iterable[CheckItem]) -> list[CheckItem]:
+        """Add the items that are new, and that pytest's options leave, to the pending ones. Return them."""
+        old = {item.nodeid for item in session.items}
+        new = {item.nodeid: item for item in items if item.nodeid not in old}  # selections may overlap
+        selected = [item for item in new.values() if item.check.technique != UNJUDGED]
+        session.config.hook.pytest_collection_modifyitems(session=session, config=session.config, items=selected)
+        # A file that cannot be loaded is never deselected.
+        selected[:0] = [item for item in new.values() if item.check.technique == UNJUDGED]
+        session.items += selected
+        session.testscollected = len(session.items)
+        self._pending |= {item.nodeid: item for item in selected}
+        return selected
 
-        This thread must not wait on the pool's futures. ``concurrent.futures.wait`` locks them one by one, and Ctrl-C
-        can leave one locked. Its worker could then never finish, and neither could the shutdown of the pool.
-        """
-        finished: queue.SimpleQueue[Future[T]] = queue.SimpleQueue()
+    def _schedule(self, work: Sequence[CheckItem | SearchTurn]) -> None:
+        self._scheduler.add(work)
+        for _ in work:
+            self._threads.submit(self._scheduler.execute_next)
 
-        def run(function: Callable[[], T]) -> None:
-            outcome: Future[T] = Future()  # the main thread sees it only when it is done
-            try:
-                outcome.set_result(function())
-            except BaseException as error:  # noqa: BLE001 - the main thread raises it
-                outcome.set_exception(error)
-            finished.put(outcome)
-
-        for function in functions:
-            self._pool.submit(run, function)
-        remaining = len(functions)
-        while remaining:
-            try:
-                outcome = finished.get(timeout=POLL_INTERVAL_S)
-            except queue.Empty:
-                outcome = None
-            self._display.write(*self._log.take_unprinted())
-            if outcome is not None:
-                remaining -= 1
-                yield outcome.result()
-            self._display.show_progress(progress())
-        self._display.clear_progress()
+    def _finish_searches(self) -> None:
+        self._schedule([turn for file in self._files for turn in file.search_turns()])
+        for turn in self._threads.results(lambda: self._show(self._progress())):
+            assert isinstance(turn, SearchTurn)
+            if turn.file.end_turn(turn):
+                self._schedule(turn.file.search_turns())
 
     def _elapsed_s(self) -> float:
         return time.monotonic() - self._started
 
+    def _show(self, progress: Progress) -> None:
+        self._display.write(*self._log.take_unprinted())
+        self._display.show_progress(progress)
+
     def _progress(self) -> Progress:
+        if searched := {file.label: file.runners.shared_tasks for file in self._files if file.needs_search}:
+            return search_progress(searched, self._outcomes, self._elapsed_s())
         return gate_progress(
             self._outcomes, len(self._pending), self._elapsed_s(), loading_s=self._loading_s, jobs=self._settings.jobs
         )
@@ -252,11 +274,15 @@ class GatePlugin:
             return Verdict.UNKNOWN if verdict is Verdict.VALID else verdict
         return verdict
 
-    def _report(self, verdict: Verdict, session: pytest.Session) -> None:
+    def _report(self, verdict: Verdict) -> None:
         settings = self._settings
-        positions = {item.nodeid: position for position, item in enumerate(session.items)}
-        # In the order of collection, which unlike that of completion is the same in every run.
-        outcomes = sorted(self._outcomes, key=lambda outcome: positions[outcome.test_id])
+        # In the order of the files and their checks, which unlike that of completion is the same in every run.
+        order = dict.fromkeys(f"{file.nodeid}::{name}" for file in self._files for name in file.selected_names)
+        positions = {test_id: position for position, test_id in enumerate(order)}
+        outcomes = sorted(self._outcomes, key=lambda outcome: (positions.get(outcome.test_id, -1), outcome.test_id))
+        unfinished = [(item.file.label, item.check) for item in self._pending.values()]
+        unfinished += [(file.label, SEARCH_CHECK) for file in self._files if file.needs_search]
+        tables = {file.label: table for file in self._files if (table := file.ready.guarantees)}
         run = Run(
             verdict=verdict,
             outcomes=outcomes,
@@ -267,12 +293,12 @@ class GatePlugin:
             warnings=self._log.warnings,
             gaps=gaps_in(outcomes, is_finished=self._is_finished),
             errors=self._errors,
-            unfinished=[(item.file.label, item.check) for item in self._pending.values()],
+            unfinished=unfinished,
             earlier_failures=self._failures_not_retried(),
             stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
             update=self._update,
             options=settings.report,
-            queues=[summarize(file.label, file.guarantees, self._outcomes) for file in self._files if file.guarantees],
+            queues=[summarize(label, table, self._outcomes) for label, table in tables.items()],
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if run.options.pin:

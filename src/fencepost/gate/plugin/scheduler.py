@@ -10,7 +10,7 @@ from fencepost.gate.results import Check
 
 
 class Schedulable(Protocol):
-    """What the scheduler needs of a ``CheckItem``."""
+    """What the scheduler needs of a ``CheckItem`` or a ``SearchTurn``."""
 
     @property
     def path(self) -> Path: ...
@@ -32,14 +32,19 @@ class CheckScheduler[ItemT: Schedulable]:
     change what a check tries, since each has a process, a budget and a random generator of its own.
     """
 
-    def __init__(self, items: Collection[ItemT], previous_failures: Iterable[str]) -> None:
+    def __init__(self, previous_failures: Iterable[str]) -> None:
         self._previous_failures = set(previous_failures)
-        suspect_files = {item.path for item in items if item.nodeid in self._previous_failures}
-        # This order breaks the ties of ``_rank``.
-        self._waiting = sorted(items, key=lambda item: (item.path not in suspect_files, item.check.priority))
+        self._waiting: list[ItemT] = []
         self._running: Counter[Path] = Counter()
         self._started: Counter[Path] = Counter()
         self._lock = threading.Lock()
+
+    def add(self, items: Collection[ItemT]) -> None:
+        with self._lock:
+            self._waiting += items
+            suspect_files = {item.path for item in self._waiting if item.nodeid in self._previous_failures}
+            # This order breaks the ties of ``_rank``.
+            self._waiting.sort(key=lambda item: (item.path not in suspect_files, item.check.priority))
 
     def execute_next(self) -> ItemT:
         """Execute one check and return it. Several threads may call this at the same time."""

@@ -1,18 +1,22 @@
-"""The technique ``guarantees``, which reports what the search has found while the file was loading."""
+"""The technique ``guarantees``, which reports what the search has found."""
 
+import tempfile
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
 from fencepost.base.notices import Topic, post
 from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.shared_work import SharedWork
+from fencepost.gate.queues.attempts import Witness
 from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, discrepancies
-from fencepost.gate.queues.search import Findings, Witness, search
+from fencepost.gate.queues.search import Findings, Search
 from fencepost.gate.queues.shrinking import REPETITIONS, for_report, repeated
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.queues.table import broken_in, tested_in, unrepeated_in, why_impossible, why_not_tried
-from fencepost.gate.results import Priority
+from fencepost.gate.results import SEARCH, Priority
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.syntax import location_of
 from fencepost.gate.target.target import Target
@@ -27,12 +31,9 @@ from fencepost.model.queues.judge import QueueJudge
 STATES = Stat("states", plural="stages of the jobs", singular="stage of the jobs", is_trial=False)
 MOVES_LEFT = Stat("moves left", plural="sequences left to a higher effort", is_trial=False)
 
-SEARCH = "search"
-"""The part that counts the search of another value than the usual one."""
-
 
 class Sequential(Technique):
-    """A part is a guarantee, a further cause of its breach as in "one-holder 2", or a discrepancy."""
+    """A part is a guarantee, a further cause of its breach as in "one-holder 2", a discrepancy, or ``SEARCH``."""
 
     name = Stated.name
     summary = "Takes two jobs through their stages with sequential calls, and judges what the callers are told."
@@ -55,7 +56,7 @@ class Sequential(Technique):
         checked = [each for each in GUARANTEES if each not in self._terms.options.waived]
         checked += [each.guarantee for each in target.stated if not each.is_waived]
         checked = [each for each in checked if not why_impossible(each, self._survey)]
-        return self._with_problems(each.name for each in checked)
+        return self._with_problems([SEARCH, *(each.name for each in checked)])
 
     def _with_problems(self, parts: Iterable[str]) -> list[str]:
         return list(dict.fromkeys([*parts, *self._witnesses, *self._unrepeated, *self._shown]))
@@ -65,7 +66,7 @@ class Sequential(Technique):
         if findings is None:
             self._repeat_unfinished(context)
             return
-        if context.part == GUARANTEES[0].name and not self._survey.value:  # the report adds up all parts
+        if context.part == SEARCH:
             _count(context, findings)
         if witness := self._witnesses.get(context.part):
             violation = _breach(context, QueueJudge(self._terms, witness.known), witness.calls)
@@ -74,10 +75,10 @@ class Sequential(Technique):
             raise unrepeated.error()
         if (discrepancy := self._shown.get(context.part)) and discrepancy.demonstration:
             self._demonstrate(context, findings, discrepancy, discrepancy.demonstration)
-            return
-        self._require_evidence(context, self._terms.guarantees[context.part])
-        if context.part not in broken_in(self._survey) | unrepeated_in(self._survey):  # as with another value
-            context.stats[KEPT] += 1
+        elif guarantee := self._terms.guarantees.get(context.part):
+            self._require_evidence(context, guarantee)
+            if context.part not in broken_in(self._survey) | unrepeated_in(self._survey):  # as with another value
+                context.stats[KEPT] += 1
 
     def _demonstrate(
         self, context: CheckContext, findings: Findings, discrepancy: Discrepancy, demonstration: Demonstration
@@ -134,18 +135,28 @@ class SequentialWithValue(Sequential):
             super().run(context)
 
 
+def parts_with_evidence(survey: Survey) -> list[str]:
+    """Return the parts that have calls with which to show a bug, even if the search has not come to its end."""
+    if survey.findings is None:
+        return []
+    shown = [each.demonstration.part for each in discrepancies(survey.terms) if each.demonstration]
+    return [*_by_part(survey.findings.witnesses), *([] if survey.is_under_way else shown)]
+
+
 def _post_gap(context: CheckContext, text: str) -> None:
     post(Topic.GAP, f"{location_of(context.target.module, 'MODEL')}: {text}")
 
 
 def _count(context: CheckContext, findings: Findings) -> None:
     context.stats.update({SEQUENCES: findings.sequences, STATES: len(findings.paths), MOVES_LEFT: findings.moves_left})
+    context.coverage.reuse_obstacle = findings.reuse_obstacle
 
 
 def _search_again(context: CheckContext) -> None:
     with context.session as session:
-        search(session, context.effort)
-    raise ConfigError("a call did not return while the file was loading, but that did not happen again")
+        for _ in Search(session, SharedWork(Path(tempfile.mkdtemp(dir=context.scratch)))).run(context.effort):
+            pass
+    raise ConfigError("a call of the search did not return, but that did not happen again")
 
 
 def _by_part(witnesses: Sequence[Witness]) -> dict[str, Witness]:

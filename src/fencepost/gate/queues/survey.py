@@ -1,14 +1,12 @@
-"""The survey of a queue: what the measurements and the search have shown, before any other check starts."""
+"""The survey of a queue: what the measurements and the searches have shown."""
 
 import pickle
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Self
 
-from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.queues.judges import judge_of
-from fencepost.gate.queues.measurement import measure, measure_with_values
-from fencepost.gate.queues.search import Findings, search
+from fencepost.gate.queues.saved import SavedSequences
+from fencepost.gate.queues.search import Findings
 from fencepost.gate.queues.shrinking import shrink
 from fencepost.gate.queues.situations import QueueExploration
 from fencepost.gate.target.target import Target
@@ -20,16 +18,18 @@ from fencepost.storage.parts import Part
 
 @dataclass(frozen=True)
 class Survey:
-    """It takes seconds, so the first runner of a file passes it on to the others."""
+    """The client passes it from runner to runner. ``Surveyor`` makes it."""
 
     terms: Terms
     recovered_parts: Sequence[Part]
     findings: Findings | None = None
-    """None if the search has not come to its end."""
+    """None if a call of the search has not returned."""
     inherited: tuple[KnownBreach, ...] = ()
     """For other values than the usual ones: the breaches that need fewer of them, and so are not reported again."""
     others: Sequence[Survey] = ()
     """For the usual values: the survey of each other choice."""
+    saved: SavedSequences = field(default_factory=dict)
+    """For the usual values: if there are any, the searches make only these sequences of an earlier run."""
 
     @property
     def value(self) -> str:
@@ -39,6 +39,31 @@ class Survey:
     @property
     def is_combination(self) -> bool:
         return len(self.terms.values.chosen) > 1
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether the search with these very values has more to do."""
+        return self.findings is not None and self.findings.is_partial
+
+    @property
+    def has_steps_left(self) -> bool:
+        if self.findings is None:  # a call that hangs would hang with each other value, too
+            return False
+        is_measured = len(self.others) == len(self.terms.values.choices)
+        return not is_measured or any(each.is_under_way for each in (self, *self.others))
+
+    @property
+    def is_final(self) -> bool:
+        """Before that, a check can show a bug, but not that there is none."""
+        return not (self.has_steps_left or self.saved)
+
+    def of(self, value: str) -> Survey:
+        return next(each for each in (self, *self.others) if each.value == value)
+
+    def inheriting_from(self, earlier: Sequence[Survey]) -> Self:
+        chosen = set(self.terms.values.chosen)
+        simpler = [each.findings for each in earlier if each.findings and chosen.issuperset(each.terms.values.chosen)]
+        return replace(self, inherited=tuple(dict.fromkeys(breach for each in simpler for breach in each.known)))
 
     def encode(self) -> str:
         return pickle.dumps(self).hex()
@@ -56,29 +81,6 @@ class Survey:
             model=QueueJudge(self.terms, findings.known),
             recovered_parts=self.recovered_parts,
             shrinker=shrink,
-            traits=replace(target.traits, may_reuse_handles=self.terms.habits.handles_forget),
+            traits=replace(target.traits, reuse_obstacle=self.terms.habits.reuse_obstacle),
         )
         return QueueExploration(surveyed, findings.paths)
-
-
-def measure_queue(earlier: Sequence[Survey], context: CheckContext) -> None:
-    """Output a survey without findings. ``earlier`` has the surveys so far, beginning with that of the usual values."""
-    with context.session as session:
-        habits = measure_with_values(session, earlier[0].terms.habits) if earlier else measure(session)
-    survey = Survey(replace(judge_of(context.target).terms, habits=habits), context.target.recovered_parts)
-    if earlier:
-        chosen = set(survey.terms.values.chosen)
-        simpler = [each.findings for each in earlier if each.findings and chosen.issuperset(each.terms.values.chosen)]
-        survey = replace(
-            survey,
-            recovered_parts=survey.recovered_parts or (earlier[0].recovered_parts if habits.has_one_process else ()),
-            inherited=tuple(dict.fromkeys(breach for findings in simpler for breach in findings.known)),
-        )
-    context.output.append(survey.encode())
-
-
-def search_queue(measured: Survey, context: CheckContext) -> None:
-    """Output the whole survey. The target must follow the one that ``measure_queue`` has given."""
-    with context.session as session:
-        findings = search(session, context.effort)
-    context.output.append(replace(measured, findings=findings).encode())

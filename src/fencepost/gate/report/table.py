@@ -41,6 +41,7 @@ class Row:
     has_skipped_work: bool = False
     """Whether a part was skipped although it applies to the file."""
     unseen_drivers: list[str] = field(default_factory=list)
+    reuse_obstacle: str = ""
     unfinished: int = 0
     """The number of selected checks that have no outcome, because the run was stopped."""
     stopped_at_accepted: int = 0
@@ -57,6 +58,7 @@ class Row:
         self.seconds += result.seconds
         self.stats.update(result.stats)
         self.explored += result.explored
+        self.reuse_obstacle = self.reuse_obstacle or result.reuse_obstacle
         if result.status is Status.SKIPPED:
             self.skipped.setdefault(result.message, []).append(outcome.check.detail)
             self.has_skipped_work |= result.is_applicable
@@ -96,6 +98,13 @@ class Row:
     def brief_description(self) -> str:
         """The same in a line or two, with counts in place of lists."""
         return self._describe(is_brief=True)
+
+    @property
+    def verbose_description(self) -> str:
+        """``description``, and what has made the checks slow."""
+        if self.reuse_obstacle and self.status is not Status.SKIPPED:
+            return f"{self.description}; handles are not reused, since {self.reuse_obstacle}"
+        return self.description
 
     def _describe(self, *, is_brief: bool) -> str:
         phrases = []

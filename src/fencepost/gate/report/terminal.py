@@ -79,7 +79,7 @@ def table_lines(rows: Sequence[Row], width: int | None = None, *, verbose: bool 
                 (f"{row.label:<{label_width}}", styles.CAUTION if row.is_incomplete else _STATUS_STYLES[row.status]),
                 (f" {row.seconds:>6.1f} s  ", styles.FAINT),
             )
-            lines += styles.hanging(cells, row.description if verbose else row.brief_description, width)
+            lines += styles.hanging(cells, row.verbose_description if verbose else row.brief_description, width)
     return lines
 
 

@@ -92,7 +92,7 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: TimeLimits, stacks: IO
             for value in message.values:
                 add_secret_value(value)
         elapsed_s = stopwatch.elapsed()
-        if hang is None and heartbeat_count() != heartbeats:
+        if hang is None and (heartbeat_count() != heartbeats or monitor.current().waits_for_a_runner):
             heartbeats = heartbeat_count()
             kill_at_s = elapsed_s + limits.stall_s
         if monitor.current() != activity:

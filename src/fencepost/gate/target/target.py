@@ -40,8 +40,8 @@ class Traits:
     """No operation reads a clock, sleeps, is a coroutine or returns a ticket, so calls need no bookkeeping."""
     has_stateless_handles: bool = False
     """All state is in the storage. A client needs no thread of its own, and a process can serve many trials."""
-    may_reuse_handles: bool = True
-    """Nothing is known to stay in a handle that would disturb the next trial."""
+    reuse_obstacle: str = ""
+    """Why a handle cannot serve one trial after another, if that is known."""
     may_wrap_lock_errors: bool = True
     """An error that was raised while a lock error was being handled counts as a lock error, whatever its type."""
     may_have_mistakes: bool = True
