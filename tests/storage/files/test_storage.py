@@ -69,16 +69,28 @@ def test_a_storage_that_is_too_large_is_refused(storage, tmp_path):
         storage.snapshot(tmp_path)
 
 
-@pytest.mark.parametrize("statement", ["BEGIN IMMEDIATE", "PRAGMA journal_mode = WAL"])
-def test_a_database_is_restored_under_an_idle_connection_only(statement, storage, connection, tmp_path):
+@pytest.mark.parametrize(
+    ("journal_mode", "statement", "error"),
+    [
+        ("DELETE", "BEGIN IMMEDIATE", "unavailable"),
+        ("DELETE", "PRAGMA journal_mode = WAL", "the journal mode has changed"),
+        ("WAL", "BEGIN IMMEDIATE", "in use"),
+        ("WAL", "BEGIN", "in use"),
+    ],
+)
+def test_a_database_is_restored_under_an_idle_connection_only(journal_mode, statement, error, storage, tmp_path):
+    with closing(sqlite3.connect(tmp_path / "jobs.db")) as first:
+        first.executescript(f"PRAGMA journal_mode = {journal_mode}; CREATE TABLE jobs (name)")
     empty = storage.snapshot(tmp_path)
-    connection.execute("INSERT INTO jobs VALUES ('a')")
-    storage.restore(tmp_path, empty, in_use=True)
-    connection.execute(statement)
-    assert connection.execute("SELECT * FROM jobs").fetchall() == []
-
-    with pytest.raises(OSError, match=r"unavailable|only SQLite databases"):
+    with closing(sqlite3.connect(tmp_path / "jobs.db", isolation_level=None)) as connection:
+        connection.executescript("INSERT INTO jobs VALUES ('a'); CREATE TABLE more (name)")
         storage.restore(tmp_path, empty, in_use=True)
+        connection.execute(statement)
+        assert connection.execute("SELECT * FROM jobs").fetchall() == []
+        assert connection.execute("SELECT name FROM sqlite_master").fetchall() == [("jobs",)]
+
+        with pytest.raises(OSError, match=error):
+            storage.restore(tmp_path, empty, in_use=True)
 
 
 def test_the_logical_content_ignores_changes_that_were_undone(storage, connection, tmp_path):
