@@ -10,7 +10,7 @@ to tell that its process has served another one, so:
   setting ``ProxySession.pool``, and opts out after any that may leave such state.
 - ``DISCARD ALL`` returns to the defaults that applied at the login. Whoever changes those calls ``clear``.
 
-A client that gets a spare is not asked for its password. So use a pool only with a proxy on a private Unix socket.
+A client that gets a spare is not asked for its password. The proxy admits only the user who has started it.
 """
 
 import select
