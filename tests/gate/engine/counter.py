@@ -55,10 +55,24 @@ _connect = redis.from_url
 def _add(con):
     return con.incr("v")
 """
+REDIS_WITH_A_SCRIPT = """
+import redis
+
+def _connect(url):
+    con = redis.from_url(url)
+    con.digest = con.script_load("return redis.call('INCR', KEYS[1])")
+    return con
+
+def _add(con):
+    return con.evalsha(con.digest, 1, "v")
+"""
+IN_WAL_MODE = 'sqlite3.connect(path, isolation_level=None); con.execute("PRAGMA journal_mode = WAL")'
 STORAGES = {
     "sqlite": "import sqlite3" + SQL.format(connect="sqlite3.connect(path, isolation_level=None)"),
     "postgres": "import psycopg" + SQL.format(connect="psycopg.connect(path, autocommit=True)"),
     "redis": REDIS,
+    "sqlite in WAL mode": "import sqlite3" + SQL.format(connect=IN_WAL_MODE),
+    "redis with a script that is loaded once": REDIS_WITH_A_SCRIPT,
 }
 
 

@@ -183,3 +183,22 @@ def test_a_lease_may_end_with_its_session_once_a_sweep_notices(tmp_path):
     with Runner(write_check_file(tmp_path, ON_POSTGRES + LEASE_IS_A_SESSION), QUICK) as runner:
         assert runner.guarantees.measured == "no lease, a restart ends each claim, 12 or more attempts"
         assert problems_of(runner, [each for each in runner.checks if each.technique == "guarantees"]) == {}
+
+
+POLLS_IN_THE_SERVER = """
+def claim(db):
+    first = "SELECT min(id) FROM jobs WHERE until < now()"
+    sql = f"UPDATE jobs SET until = now() + interval '60 s' WHERE id = ({first}) RETURNING name, id"
+    row = db.execute(sql).fetchone()
+    if not row:
+        db.execute("SELECT pg_sleep(0.01)")
+    db.commit()
+    return row
+"""
+
+
+def test_a_claim_that_sleeps_in_the_server_is_searched_on_reused_handles(tmp_path):
+    """Without the proxy, the server's clock would stand still, and the claim would hang."""
+    with Runner(write_check_file(tmp_path, ON_POSTGRES + POLLS_IN_THE_SERVER), QUICK) as runner:
+        result = runner.run(Check("guarantees", "search"))
+    assert (result.status, result.reuse_obstacle) == (Status.PASSED, "")

@@ -6,37 +6,37 @@ storage was replaced. So a trial that fails on reused handles is repeated on new
 
 from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, closing
+from typing import Any
 
 from fencepost.base.patching.attributes import patched
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.violations.timeline import CancelledCall
 from fencepost.model.explore import Scenario
+from fencepost.storage.base import Storage
 
 # Why handles are not reused. ``-v`` shows that.
 ALONE = "ALONE allows only one at a time"
 RECOVERS = "open() recovers unfinished work"
 HUNG_ON_REUSED = "a call has hung on a used one"
-FAILED_ON_REUSED = "a trial has failed only on used ones"
 
 
-def obstacle_in(error: Exception) -> str:
-    """Explain an error of a trial on reused handles. An ``OSError`` is the storage's, since a call's is a result."""
-    return (
-        f"the storage cannot be reset under them: {error.strerror or error}"
-        if isinstance(error, OSError)
-        else FAILED_ON_REUSED
-    )
+def obstacle_in(error: Exception | None) -> str:
+    """Explain the failure of a trial on reused handles. An ``OSError`` is the storage's, since a call's is a result."""
+    if isinstance(error, OSError):
+        return f"the storage cannot be reset under them: {error.strerror or error}"
+    return "a trial has failed only on used ones"
 
 
 class HandleReuse:
     """Runs trials on reused or on new handles."""
 
-    def __init__(self, clients: Clients, *, obstacle: str) -> None:
+    def __init__(self, clients: Clients, storage: Storage[Any], *, obstacle: str) -> None:
         self.is_active = False
         """Whether the current trial keeps its handles open when the storage is restored or read."""
         self.obstacle = obstacle
         """Why handles are not reused. It is empty until a trial behaves differently on reused ones."""
         self._clients = clients
+        self._storage = storage
         self._tried: set[Hashable] = set()
 
     @property
@@ -46,6 +46,11 @@ class HandleReuse:
     def forbid(self, obstacle: str) -> None:
         """Use only new handles from now on, because reused ones may have made a difference."""
         self.obstacle = self.obstacle or obstacle
+
+    def note_failure(self, error: Exception | None = None) -> None:
+        """A trial has failed on reused handles. Give up on them, unless the storage can treat them more gently."""
+        if not self._storage.spare_open_handles():
+            self.forbid(obstacle_in(error))
 
     def on_reused_handles(self) -> AbstractContextManager[None]:
         """Return a context for a trial that keeps the open handles. If it fails, repeat it on new ones."""
@@ -66,7 +71,7 @@ class HandleReuse:
                 with self.on_reused_handles():
                     result = trial()
             except Exception as error:  # noqa: BLE001 - if the failure is real, it comes back on new handles
-                self.forbid(obstacle_in(error))
+                self.note_failure(error)
             else:
                 if result:
                     return result

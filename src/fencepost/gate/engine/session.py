@@ -98,7 +98,7 @@ class Session:
             HUNG_ON_REUSED: not may_reuse_handles,
         }
         obstacle = next((text for text, applies in obstacles.items() if applies), target.traits.reuse_obstacle)
-        self.reuse = HandleReuse(self.clients, obstacle=obstacle)
+        self.reuse = HandleReuse(self.clients, self.storage, obstacle=obstacle)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.call_log)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.call_log)
         self.effect_oracle: EffectOracle | None = None

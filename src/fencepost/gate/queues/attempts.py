@@ -14,7 +14,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.gate.engine.probes import AdaptiveProbes
-from fencepost.gate.engine.reuse import FAILED_ON_REUSED
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
 from fencepost.gate.queues.causes import role_calls_in
@@ -113,7 +112,7 @@ class Attempts:
             self._learn(shortest(session, violation), attempt)
         else:
             if session.reuse.is_allowed and self._fails_on_reused_handles():
-                session.reuse.forbid(FAILED_ON_REUSED)
+                session.reuse.note_failure()
             else:
                 attempt.unrepeated = seen
             session.trials, session.tested = counts  # repetitions are no new evidence

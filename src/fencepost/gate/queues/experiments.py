@@ -29,6 +29,7 @@ LONGEST_S = 30 * DAY_S
 COVERED_BACKOFFS = 6  # later ones can take days
 WAITS_PER_LIFE = 8  # a sequence and its drain must end before the job expires
 PRECISION = 1.03
+SHORTEST_WAIT_S = 0.005  # a call that does not wait takes only a few ticks of the clock
 MIN_FREE_BYTES = 2**20  # with less, even the first put of a job may fail for lack of space
 ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
 
@@ -36,19 +37,23 @@ ROUND_STEPS_S = (DAY_S, 3600, 60, 10, 5, 1, 0.1, 0.01)
 class Experiment:
     """Sequential calls on a new storage."""
 
-    def __init__(self, session: Session, judge: QueueJudge) -> None:
+    def __init__(self, session: Session, judge: QueueJudge, on_wait: Callable[[], None]) -> None:
         session.go_to(None)
         self.latest = Ticket(0)
         """The ticket of the latest claim that has got a job."""
         self._session = session
         self._judge = judge
+        self._on_wait = on_wait
 
     def call(self, call: Call) -> Operation:
         """Make a call. Each job goes to a new worker, so that no measurement depends on what a worker has done."""
         if call.ticket:
             call = self._next_claim
+        started = self._session.clock.now()
         operation = self._session.invoker.call(call, self._judge.client_for(call))
         self._session.call_log.completed.append(operation)  # for the report, if a later call hangs
+        if call.function != WAIT and self._session.clock.now() - started >= SHORTEST_WAIT_S:
+            self._on_wait()
         if call.ticket and has_claimed(operation):
             self.latest = call.ticket
         return operation
@@ -138,7 +143,7 @@ class Laboratory:
             return digests_of(storage.logical_content(storage.snapshot(self.session.directory)))
 
     def empty(self) -> Experiment:
-        return Experiment(self.session, QueueJudge(self.terms))
+        return Experiment(self.session, QueueJudge(self.terms), on_wait=lambda: self.learn(has_waiting_calls=True))
 
     def waiting(self) -> Experiment:
         return self.empty().follow([PUT(JOB), *self.habits.after_put])

@@ -10,7 +10,6 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post
 from fencepost.base.text import shorten
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.reuse import FAILED_ON_REUSED
 from fencepost.gate.engine.round_robin import round_robin
 from fencepost.gate.engine.trial import failpoints_of
 from fencepost.gate.explored import ExploredRace, Workload
@@ -134,7 +133,7 @@ class Explorer:
         except Inconclusive as reason:
             self._context.coverage.limit = str(reason)
         if has_reused:  # the failure has not come back
-            self._session.reuse.forbid(FAILED_ON_REUSED)
+            self._session.reuse.note_failure()
 
     def _search_or_sample(self, progress: _Progress, limits: Limits) -> None:
         with contextlib.suppress(Diverged):
