@@ -93,6 +93,7 @@ class GatePlugin:
         list(loaders.results(lambda: self._show(loading_progress(self._elapsed_s()))))
         if session.config.option.keyword or session.config.option.collectonly:  # they need the names of all checks
             self._finish_searches()
+        self._display.write(*self._log.take_unprinted())
         self._display.clear_progress()
         self._loading_s = self._elapsed_s()
 
@@ -127,6 +128,7 @@ class GatePlugin:
             if session.shouldfail:  # -x or --maxfail
                 self._may_omit_checks = True
                 raise session.Failed(session.shouldfail)
+            self._show(self._progress())
             if self._is_finished:  # a turn may still be running, but is no longer needed
                 break
             if file.needs_search:  # the run will be long, so even a log should not wait for its next line
@@ -276,10 +278,7 @@ class GatePlugin:
 
     def _report(self, verdict: Verdict) -> None:
         settings = self._settings
-        # In the order of the files and their checks, which unlike that of completion is the same in every run.
-        order = dict.fromkeys(f"{file.nodeid}::{name}" for file in self._files for name in file.selected_names)
-        positions = {test_id: position for position, test_id in enumerate(order)}
-        outcomes = sorted(self._outcomes, key=lambda outcome: (positions.get(outcome.test_id, -1), outcome.test_id))
+        outcomes = self._outcomes_in_order()
         unfinished = [(item.file.label, item.check) for item in self._pending.values()]
         unfinished += [(file.label, SEARCH_CHECK) for file in self._files if file.needs_search]
         tables = {file.label: table for file in self._files if (table := file.ready.guarantees)}
@@ -305,6 +304,15 @@ class GatePlugin:
             self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes)))
         if run.options.issue:
             self._display.write(*issue_lines(run))
+
+    def _outcomes_in_order(self) -> list[CheckOutcome]:
+        """Sort by the files and their checks, which unlike the order of completion is the same in every run."""
+        labels = [file.label for file in self._files]
+        test_ids = dict.fromkeys(f"{file.nodeid}::{name}" for file in self._files for name in file.selected_names)
+        positions = {test_id: position for position, test_id in enumerate(test_ids)}
+        return sorted(
+            self._outcomes, key=lambda each: (positions.get(each.test_id, -1), labels.index(each.file), each.test_id)
+        )
 
     def _failures_not_retried(self) -> list[str]:
         """Return the previous run's failures that this run did not retry, so that they stay on record."""

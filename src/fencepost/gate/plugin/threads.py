@@ -24,16 +24,15 @@ class Threads[T]:
         self._pool.submit(self._run, function)
 
     def results(self, meanwhile: Callable[[], object]) -> Iterator[T]:
-        """Yield each result once it is there, including those of functions that are submitted in between."""
+        """Yield each result, also of the functions that are submitted in between. Call ``meanwhile`` during a wait."""
         while self._remaining:
             try:
                 outcome = self._finished.get(timeout=POLL_INTERVAL_S)
             except queue.Empty:
-                pass
+                meanwhile()
             else:
                 self._remaining -= 1
                 yield outcome.result()
-            meanwhile()
 
     def _run(self, function: Callable[[], T]) -> None:
         outcome: Future[T] = Future()  # the main thread sees it only when it is done
