@@ -248,7 +248,7 @@ def test_a_shipped_queue_keeps_every_guarantee(file):
 def test_a_second_runner_takes_over_the_survey(tmp_path):
     with Runner(leased.check_file(tmp_path, leased.HasNoFence)) as first:
         path = leased.check_file(tmp_path, leased.Ordinary)  # so a survey of its own would differ
-        with Runner(path, RunSettings(survey=first.survey)) as second:
+        with Runner(path, RunSettings(survey=first.ready.survey)) as second:
             assert second.guarantees == first.guarantees
             assert second.guarantees.broken == ["stale-extend", "stale-nack"]
 
