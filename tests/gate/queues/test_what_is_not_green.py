@@ -202,3 +202,21 @@ def test_a_claim_that_sleeps_in_the_server_is_searched_on_reused_handles(tmp_pat
     with Runner(write_check_file(tmp_path, ON_POSTGRES + POLLS_IN_THE_SERVER), QUICK) as runner:
         result = runner.run(Check("guarantees", "search"))
     assert (result.status, result.reuse_obstacle) == (Status.PASSED, "")
+
+
+def test_a_driver_that_the_search_lets_bypass_the_proxy_is_not_unseen(tmp_path):
+    connect = """
+import pg8000.dbapi, urllib.parse
+class Connection(pg8000.dbapi.Connection):
+    def execute(self, *arguments):
+        cursor = self.cursor()
+        cursor.execute(*arguments)
+        return cursor
+def open(url):
+    url = urllib.parse.urlsplit(url)
+    return Connection(url.username, url.hostname, url.path[1:], url.port, url.password)
+"""
+    source = ON_POSTGRES + connect + POLLS_IN_THE_SERVER.replace("pg_sleep(0.01)", "1")
+    with Runner(write_check_file(tmp_path, source), QUICK) as runner:
+        result = runner.run(Check("guarantees", "search"))
+    assert (result.status, result.reuse_obstacle, result.unseen_drivers) == (Status.PASSED, "", [])

@@ -26,6 +26,7 @@ from fencepost.gate.target.target import Target
 from fencepost.model.queues.calls import Calls
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.values import Value
+from fencepost.storage.guard.rules import guard
 
 # The shares of the usual effort that other values get.
 SEARCH_WITH_A_VALUE = 0.5
@@ -128,7 +129,8 @@ def _measure_queue(usual: Survey | None, context: CheckContext) -> None:
 def _search_queue(survey: Survey, directory: Path, sequences: Sequence[Calls] | None, context: CheckContext) -> None:
     """Output the survey with one more witness, or else with the whole search. What was done before is only read."""
     assert survey.findings
-    with context.session as session:
+    # A background thread may finish an unobserved login between two sequences.
+    with context.session as session, guard.allowing_unseen_drivers():
         search = Search(session, SharedWork(directory, context.activity.waiting_for_a_runner))
         for _ in search.run(context.effort) if sequences is None else search.retrace(sequences):
             if len(search.findings.witnesses) > len(survey.findings.witnesses):
