@@ -40,8 +40,7 @@ class ActivityMonitor:
 
         At its end, the context raises any error that a proxy's thread has met on behalf of the call.
         """
-        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle, 0, 0)
-        return _Running(self._memory, record)
+        return _Running(self._memory, _pack(Activity(time.monotonic(), call, on_reused_handle)))
 
     def waiting_for_a_runner(self) -> AbstractContextManager[None]:
         """Return a context in which this process may make no progress for any time."""

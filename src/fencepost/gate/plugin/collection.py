@@ -82,7 +82,7 @@ class TargetFile(pytest.File):
         return [SearchTurn(self, self.ready) for _ in range(count)]
 
     def end_turn(self, turn: SearchTurn) -> bool:
-        """Return whether there is news. Of the turns from the same start, only the first to end has any."""
+        """Take over the outcome of a turn. Return False if it was not needed, or another turn has ended first."""
         self._search_s += turn.seconds
         if isinstance(turn.outcome, ConfigError):
             self._error = self._error or turn.outcome

@@ -55,10 +55,10 @@ class Witness:
 
 @dataclass
 class Attempt:
-    """What has come of a sequence."""
+    """The outcome of one sequence, including the breaches that it has shown."""
 
     known: tuple[KnownBreach, ...]
-    """Those from before, followed by the new ones."""
+    """The breaches that were known before the sequence, followed by those that it has shown."""
     reached: Reached | None = None
     """Where the calls have led before their ending. None if they fail only now and then."""
     witnesses: list[Witness] = field(default_factory=list)
@@ -66,7 +66,7 @@ class Attempt:
     work: float = 0
     """The calls and their statements, which unlike seconds are the same on any machine."""
     sequences: int = 0
-    """This includes those for shrinking."""
+    """How many sequences were made, including those that confirmed and shrank a breach."""
     tested: Counter[str] = field(default_factory=Counter)
     reuse_obstacle: str = ""
 
@@ -88,7 +88,8 @@ class Attempts:
         session = self._session
         if known != self._judge.known:
             session.target.model = replace(self._judge, known=known)
-        session.trials, session.tested = 0, Counter()
+        session.trials = 0
+        session.tested = Counter()
         attempt = Attempt(known)
         while not (attempt.reached or attempt.unrepeated):
             self._try(calls, attempt)
@@ -97,7 +98,8 @@ class Attempts:
     def _try(self, calls: Calls, attempt: Attempt) -> None:
         """Add to the attempt where the calls lead, or else what they break."""
         session = self._session
-        counts = session.trials, session.tested.copy()
+        trials_before = session.trials
+        tested_before = session.tested.copy()
         self._on_open_handles.append(calls)
         try:
             attempt.reached, attempt.work = quickly(session, partial(self._make, calls))
@@ -115,7 +117,9 @@ class Attempts:
                 session.reuse.note_failure()
             else:
                 attempt.unrepeated = seen
-            session.trials, session.tested = counts  # repetitions are no new evidence
+            # The repetitions are no new evidence, and their number depends on which runner has made the sequence.
+            session.trials = trials_before
+            session.tested = tested_before
         self._on_open_handles.clear()
 
     def _fails_on_reused_handles(self) -> bool:

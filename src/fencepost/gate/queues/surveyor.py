@@ -1,7 +1,7 @@
 """Makes the survey of a queue in steps, each of which ends as soon as some check could fail.
 
 The usual values are measured and searched first. Then all other values are measured, and each is searched. If the run
-starts with the sequences that the last one has saved, it goes that way twice: with those alone, and then in earnest.
+starts with saved sequences, there are two passes. The first makes only those, and the second is the real search.
 
 All runners that go on from the same survey share the work, and get the same next one.
 """
@@ -54,7 +54,7 @@ class Surveyor:
             (survey,) = self._measured([()], usual=None)
             if self.settings.starts_with_saved:
                 survey = replace(survey, saved=saved.load(self.settings.examples, self.target.name))
-        elif not survey.has_steps_left:
+        elif not survey.has_steps_left:  # the saved sequences have all been made, so the real search begins
             survey = replace(survey, findings=Findings(is_partial=True), others=(), saved={})
 
         witnesses = _count_witnesses(survey)
@@ -93,6 +93,7 @@ class Surveyor:
         """Search up to the next witness. If some ``sequences`` are saved, make only those."""
         check = Check("search", part="", effort=self.settings.effort * share_of_search(survey))
         search = partial(_search_queue, survey, self.directory, sequences.get(survey.value, ()) if sequences else None)
+        # The search starts over and reads its earlier results, so its judge must excuse only the inherited breaches.
         result = self.run(search, check, replace(survey, findings=None).exploration_of(self.target))
         if result.status is Status.ERROR and result.reproducer and not result.finding:  # a guarantee has raised
             raise ConfigError(result.message, result.reproducer)

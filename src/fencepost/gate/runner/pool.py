@@ -44,7 +44,7 @@ class RunnerPool:
         self._idle.append(runner)  # an exception has closed it
 
     def run(self, check: Check, survey: str) -> Result:
-        """The result has the gaps of all runners, since one that has only helped with a search has no results."""
+        """Run a check. Add the gaps of all runners, since one that has only shared a search never reports its own."""
         with self.borrow() as runner:
             runner.follow(survey, goes_on=False)
             result = runner.run(check)
