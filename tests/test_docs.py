@@ -14,6 +14,7 @@ import pytest
 import _fencepost_pytest
 import fencepost
 from fencepost.model.queues.guarantees import GUARANTEES
+from tests.progress import PROGRESS_LINE
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
@@ -34,10 +35,6 @@ CODE_BLOCK = re.compile(
 )
 TRAILING_FILE_NAME = re.compile(r"`([\w./]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
-PROGRESS_LINE = re.compile(
-    r"^(\d+ of \d+ checks, |loading the check files|this is a long run: |so far: |fencepost: (examined|trying) ).*\n",
-    re.MULTILINE,
-)
 BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules in ).*")  # how many are complete depends on the effort

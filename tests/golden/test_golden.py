@@ -29,11 +29,11 @@ from dataclasses import dataclass, field
 import pytest
 
 from tests.golden.support import HERE, RECORD
+from tests.progress import PROGRESS_LINE
 
 ROOT = HERE.parents[1]
 RESULTS = "fencepost-results"
 FOREIGN_VARIABLES = ("FENCEPOST_", "GITHUB_", "PYTEST_", "FORCE_COLOR", "PY_COLORS")
-PROGRESS = re.compile(r"^(\d+ of \d+ checks, |loading the check files|this is a long run: |so far: ).*\n", re.MULTILINE)
 NORMALIZED = {
     r" +\d+\.\d s\b": "  _ s",
     r"(127\.0\.0\.1|localhost):\d+": r"\1:PORT",
@@ -67,7 +67,7 @@ class Session:
 
     def fencepost(self, *arguments, shown=lambda output: output):
         done = self.python("-m", "fencepost", *arguments)
-        output = shown(PROGRESS.sub("", done.stdout))
+        output = shown(PROGRESS_LINE.sub("", done.stdout))
         errors = f"stderr:\n{done.stderr}" if done.stderr else ""
         self.note(f"fencepost {' '.join(arguments)}", f"exit status {done.returncode}\n{output}{errors}")
 

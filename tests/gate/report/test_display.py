@@ -8,11 +8,12 @@ from rich.text import Text
 
 from fencepost.findings import display
 from fencepost.findings.display import ERASE_LINE, Display, Progress
-from fencepost.gate.report.progress import gate_progress
+from fencepost.gate.report.progress import gate_progress, loading_progress, search_progress
 from fencepost.gate.report.table import tabulate
 from fencepost.gate.report.terminal import report, table_lines
 from fencepost.gate.results import Result, Status
 from tests.gate.report.samples import ended, found, outcome_of, run_of
+from tests.progress import PROGRESS_LINE
 
 pytestmark = pytest.mark.unit
 
@@ -168,3 +169,13 @@ def test_the_findings_are_printed_even_if_the_results_cannot_be_written(tmp_path
     with pytest.raises(FileExistsError):
         report(run_of(found(), directory=tmp_path / "file"), Display(stream))
     assert "error[lost-update]" in stream.getvalue()
+
+
+def test_the_tests_that_compare_output_know_each_line_of_progress():
+    kinds = [
+        loading_progress(1),
+        search_progress({"a.py": 1}, [], 1),
+        search_progress({"a.py": 1000, "b.py": 2}, [], 1),
+        gate_progress([], remaining=5, elapsed_s=1, loading_s=0, jobs=1),
+    ]
+    assert [PROGRESS_LINE.sub("", progress.text + "\n") for progress in kinds] == [""] * len(kinds)
