@@ -1,5 +1,7 @@
 """Inspecting an SQLite database through its file."""
 
+import os
+import shutil
 import sqlite3
 from contextlib import closing
 
@@ -19,12 +21,17 @@ def path(tmp_path):
 
 
 @pytest.fixture
-def connection(path):
+def connection(path, request):
     with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+        connection.execute(f"PRAGMA journal_mode = {getattr(request, 'param', 'DELETE')}")
         connection.execute("CREATE TABLE counter AS SELECT 5 AS value")
         yield connection
 
 
+in_each_journal_mode = pytest.mark.parametrize("connection", ["DELETE", "WAL"], indirect=True)
+
+
+@in_each_journal_mode
 def test_the_fingerprint_depends_on_the_content_and_not_on_its_history(path, connection):
     original = fingerprint(path)
     connection.execute("UPDATE counter SET value = 6")
@@ -35,6 +42,7 @@ def test_the_fingerprint_depends_on_the_content_and_not_on_its_history(path, con
     assert fingerprint(path) != original
 
 
+@in_each_journal_mode
 def test_a_locked_database_has_no_fingerprint(path, connection):
     connection.execute("BEGIN IMMEDIATE")
     assert fingerprint(path) is None
@@ -76,3 +84,13 @@ def test_a_damaged_header_is_reported_although_its_error_has_the_generic_code(pa
         file.seek(SCHEMA_FORMAT_OFFSET)
         file.write(b"\x7f")
     assert IntegrityChecker().find_error(path) == "unsupported file format"
+
+
+@pytest.mark.parametrize("connection", ["WAL"], indirect=True)
+@pytest.mark.usefixtures("connection")
+def test_the_fingerprint_leaves_the_log_of_a_killed_process(path, tmp_path_factory):
+    copy = shutil.copytree(os.path.dirname(path), tmp_path_factory.mktemp("killed") / "copy")
+    database = copy / os.path.basename(path)
+    log = database.with_name(f"{database.name}-wal").read_bytes()
+    assert fingerprint(str(database)) is not None
+    assert database.with_name(f"{database.name}-wal").read_bytes() == log
