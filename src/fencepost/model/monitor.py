@@ -25,7 +25,7 @@ example, the guarantees would take the ack not to have happened.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import accumulate, product
 from typing import Any, NamedTuple
 
@@ -178,6 +178,8 @@ class _Search:
     operations: Sequence[Operation]
     times: Sequence[float]
     """The time before any wait among the operations, and after each."""
+    _known_readings: dict[tuple[int, frozenset[Any]], list[tuple[object, frozenset[Any]]]] = field(default_factory=dict)
+    """By the position of an operation, and the states before it. Hundreds of accounts may have the same states."""
 
     def accounts_from(self, starts: Iterable[_Account]) -> list[_Account]:
         """This is a breadth-first search over the sets of operations that are still to come."""
@@ -193,7 +195,10 @@ class _Search:
 
     def _after(self, account: _Account, position: int) -> Iterator[_Account]:
         operation = self.operations[position]
-        for result, states in self._readings(operation, account.states):
+        key = (position, account.states)
+        if key not in self._known_readings:
+            self._known_readings[key] = list(self._readings(operation, account.states))
+        for result, states in self._known_readings[key]:
             after = account._replace(states=states)
             if account.past is None or result is _NOT_HAPPENED:
                 yield after
