@@ -5,6 +5,7 @@ import os
 import socket
 import threading
 import time
+from contextlib import closing
 
 import pytest
 
@@ -192,7 +193,11 @@ def test_setting_the_clock_and_ending_a_wait_are_no_failpoints(instruments, reso
 def test_a_clock_that_the_server_ignores_is_reported(instruments, server, tmp_path, monkeypatch):
     monkeypatch.setattr("fencepost.storage.redis.clock.MAX_STALE_READINGS", 3)
     sync = ClockSync(server.url, instruments.clock, ServerClock(tmp_path / "time", instruments.clock))
-    with instruments.clock.frozen(), pytest.raises(ConfigError, match="did not adopt the simulated time"):
+    with (
+        closing(sync),
+        instruments.clock.frozen(),
+        pytest.raises(ConfigError, match="did not adopt the simulated time"),
+    ):
         sync.sync()
 
 

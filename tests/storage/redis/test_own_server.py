@@ -1,6 +1,7 @@
 """The Redis server that Fencepost starts, its clock, and Fencepost's own connection to it."""
 
 import stat
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from fencepost.base.text import redact
 from fencepost.program.network import without_memory
 from fencepost.storage import server_process
 from fencepost.storage.interception.instruments import Instruments
-from fencepost.storage.redis.connection import AdminConnection, RedisError
+from fencepost.storage.redis.connection import AdminConnection, AdminPool, RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.time.clock import START, VirtualClock
 from fencepost.storage.time.faketime import Faketime, provide_libfaketime
@@ -107,3 +108,17 @@ def test_without_libfaketime_an_expiring_key_cannot_be_checked(tmp_path, resourc
     instruments.clock.advance(100)
     with pytest.raises(ConfigError, match="the clock of the Redis server cannot be set"):
         client.exists("book")
+
+
+def test_a_pool_reuses_its_connection_until_that_breaks(server):
+    def client_id():
+        with pool.borrow() as connection:
+            return connection.execute("CLIENT", "ID")
+
+    with closing(AdminPool(server.url)) as pool:
+        first = client_id()
+        assert client_id() == first
+        with pool.borrow():
+            assert client_id() != first
+        server.admin.execute("CLIENT", "KILL", "TYPE", "normal")
+        assert client_id() > first

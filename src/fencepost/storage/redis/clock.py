@@ -30,7 +30,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.drivers.resp import RedisCommand
 from fencepost.schedules.actor import current_actor
 from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.redis.connection import AdminConnection
+from fencepost.storage.redis.connection import AdminPool
 from fencepost.storage.redis.responses import pause, timing_out
 from fencepost.storage.redis.timeouts import NO_TIMEOUT, timeouts_in
 from fencepost.storage.time.clock import START, VirtualClock
@@ -65,6 +65,7 @@ class ClockSync:
         has_seen_client: Callable[[], bool] = lambda: True,
     ) -> None:
         self._url = url
+        self._admins = AdminPool(url)
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._has_seen_client = has_seen_client
@@ -78,6 +79,9 @@ class ClockSync:
         self._earliest_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
         self._packets_in_ms = memoryview(mmap.mmap(-1, 8)).cast("q")
         self._has_script_with_time = mmap.mmap(-1, 1)
+
+    def close(self) -> None:
+        self._admins.close()
 
     def rewind(self, *, forgets_scripts: bool) -> None:
         """Like ``sync``, but a new trial begins, so the time may be earlier than one that the code has read."""
@@ -128,7 +132,7 @@ class ClockSync:
             self._run(server_clock)
             yield
         else:
-            with timing_out(connection, packet, self._url):
+            with timing_out(connection, packet, self._admins, is_alone=self._python_clock.is_call_alone()):
                 yield
 
     def sync(self, *, is_exact: bool = True) -> None:
@@ -209,18 +213,17 @@ class ClockSync:
         if self._python_clock.now() - START > JUMP_S:
             raise ConfigError(f"cannot test TIME or the idle times of a stream, {_CLOCK_CANNOT_BE_SET}")
 
-    # The next two methods also run in forks and threads, which cannot share a connection, so they open a new one.
-
     def _require_no_expiring_keys(self) -> None:
-        with AdminConnection(self._url) as connection:
+        with self._admins.borrow() as connection:
             keyspace = connection.execute("INFO", "keyspace").decode()
         if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
             raise ConfigError(f"cannot test keys that expire, {_CLOCK_CANNOT_BE_SET}")
 
     def _jump(self, server_clock: ServerClock) -> None:
         """Stop the server's clock at Python's millisecond, and wait until the server reports that time."""
-        with AdminConnection(self._url) as connection:
-            # Connecting includes a PING. A second one ends the round of the event loop that has read earlier packets.
+        with self._admins.borrow() as connection:
+            # The second PING ends the round of the event loop that has read the earlier packets.
+            connection.execute("PING")
             connection.execute("PING")
             for _ in range(MAX_STALE_READINGS):
                 server_clock.freeze_at(_rounded_ns(server_clock))  # each time, since another process may change it

@@ -1,9 +1,11 @@
 """A minimal Redis client, so that Fencepost works with whichever client library the user has, or none."""
 
+import contextlib
 import io
 import os
+import select
 import socket
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Self
 
 from fencepost.drivers.resp import encode_commands
@@ -66,6 +68,12 @@ class AdminConnection:
         self._reader.close()
         self._socket.close()
 
+    def is_broken(self) -> bool:
+        """Return whether the server has closed this connection. It sends nothing else unasked."""
+        poll = select.poll()
+        poll.register(self._socket, select.POLLIN)
+        return bool(poll.poll(0))
+
     def duplicate_socket(self) -> socket.socket:
         """Return a socket that keeps this connection and its state after ``close``."""
         return self._socket.dup()
@@ -101,3 +109,35 @@ class AdminConnection:
         if length < 0:
             return None
         return self._reader.read(length + len(CRLF))[:length]
+
+
+class AdminPool:
+    """Connections for any thread of any fork, which cannot share one. Connecting takes longer than most uses."""
+
+    def __init__(self, url: ServerURL) -> None:
+        self._url = url
+        self._idle: dict[int, list[AdminConnection]] = {}  # by process id
+
+    def close(self) -> None:
+        for connection in self._idle.pop(os.getpid(), []):
+            connection.close()
+
+    @contextlib.contextmanager
+    def borrow(self) -> Iterator[AdminConnection]:
+        """After an exception, the connection is closed, since it may have an unread response."""
+        idle = self._idle.setdefault(os.getpid(), [])
+        with contextlib.ExitStack() as on_error:
+            connection = on_error.enter_context(self._take(idle))
+            yield connection
+            on_error.pop_all()
+        idle.append(connection)
+
+    def _take(self, idle: list[AdminConnection]) -> AdminConnection:
+        while True:
+            try:
+                connection = idle.pop()  # atomic, unlike a test for emptiness followed by a pop
+            except IndexError:
+                return AdminConnection(self._url)
+            if not connection.is_broken():  # as after a restart of the server
+                return connection
+            connection.close()

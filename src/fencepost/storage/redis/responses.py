@@ -9,8 +9,7 @@ from collections.abc import Iterator
 
 from fencepost.base.host.sockets import unacknowledged_bytes
 from fencepost.drivers.resp import split_commands
-from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.redis.connection import CRLF, AdminConnection
+from fencepost.storage.redis.connection import CRLF, AdminConnection, AdminPool
 from fencepost.storage.redis.interceptor import send_unintercepted
 from fencepost.storage.redis.timeouts import SHORT_TIMEOUT_MS
 
@@ -18,6 +17,7 @@ NULL = (b"$-1\r\n", b"*-1\r\n", b"_\r\n")
 MAX_PEEK_BYTES = 2**16
 SERVER_READ_BYTES = 2**14  # in each round of its event loop, the server reads at least this much from each client
 FIRST_LOOK_MS = 50  # a client may get no response, or another thread may read it
+LONE_TIMEOUT_MS = 1  # most commands that need not block are answered by then, which saves asking the server
 DELIVERY_MS = 1000  # far more than a response needs once it is written, since the machine may be busy
 
 _STRINGS = (b"$", b"=", b"!")
@@ -44,11 +44,12 @@ def execute_packet(connection: socket.socket, packet: bytes, count: int | None, 
 
 
 @contextlib.contextmanager
-def timing_out(connection: socket.socket, packet: bytes, url: ServerURL) -> Iterator[None]:
+def timing_out(connection: socket.socket, packet: bytes, admins: AdminPool, *, is_alone: bool) -> Iterator[None]:
     """Wait for the packet that is sent within the context, and end each of its waits after a short timeout.
 
-    The server cannot do that while its clock stands still.
+    The server cannot do that while its clock stands still. ``is_alone`` says that no other client could end a wait.
     """
+    timeout_ms = LONE_TIMEOUT_MS if is_alone else SHORT_TIMEOUT_MS
     host, port, *_ = connection.getsockname()
     address = f"{host}:{port}"
     commands, _ = split_commands(packet)
@@ -58,11 +59,11 @@ def timing_out(connection: socket.socket, packet: bytes, url: ServerURL) -> Iter
         return len(split_responses(_peek(connection)[unread:])) == len(commands)
 
     yield
-    has_waited = not _poll(connection, SHORT_TIMEOUT_MS)
+    has_waited = not _poll(connection, timeout_ms)
     if is_answered():
         return
     # If the server is gone, the client must learn that from its own connection.
-    with contextlib.suppress(ConnectionError), AdminConnection(url) as admin:
+    with contextlib.suppress(ConnectionError), admins.borrow() as admin:
         while not is_answered():
             client_id = _blocked_client_at(address, admin)
             if client_id is None:  # only now, because TCP takes 40 ms to acknowledge a packet without a response
@@ -71,7 +72,7 @@ def timing_out(connection: socket.socket, packet: bytes, url: ServerURL) -> Iter
             if client_id is None:
                 return
             if not has_waited:
-                pause(SHORT_TIMEOUT_MS / 1000)
+                pause(timeout_ms / 1000)
             admin.execute("CLIENT", "UNBLOCK", client_id, "TIMEOUT")
             has_waited = False  # the packet may have another blocking command
 
