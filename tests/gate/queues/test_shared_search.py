@@ -83,3 +83,9 @@ def test_verbose_says_why_handles_are_not_reused(tmp_path):
     file = leased.check_file(tmp_path, leased.TakesOneJobPerHandle)
     done, _, _ = run(tmp_path, "gate", f"{file}::guarantees", "-v")
     assert "handles are not reused, since a used handle does not behave like a new one" in done.stdout
+
+
+def test_the_check_that_only_counts_the_search_is_not_valid_by_itself(tmp_path):
+    file = leased.check_file(tmp_path, leased.NackChecksOnlyTheStatus)
+    done, verdict, _ = run(tmp_path, "gate", f"{file}::guarantees[search]")
+    assert (done.returncode, verdict["verdict"]) == (2, "unknown")

@@ -57,6 +57,8 @@ def _untested_files(outcomes: Sequence[CheckOutcome]) -> list[str]:
 
 
 def _has_tested(outcome: CheckOutcome) -> bool:
+    if outcome.check.is_search:  # it only counts the search of a queue, whose breaches other checks report
+        return False
     # A check that stops at a finding may not have counted anything yet.
     return outcome.result.stats.tried_anything or outcome.result.status in (Status.WARNING, Status.KNOWN)
 
