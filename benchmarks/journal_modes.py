@@ -1,4 +1,4 @@
-"""``python -m fencepost.chaos.journal_modes``: shows which SQLite settings survive a power loss."""
+"""``python -m benchmarks.journal_modes``: shows which SQLite settings survive a power loss."""
 
 import sqlite3
 import tempfile

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from fencepost.chaos.journal_modes import JOURNAL_MODES, SYNCHRONOUS_LEVELS, main
+from benchmarks.journal_modes import JOURNAL_MODES, SYNCHRONOUS_LEVELS, main
 from tests.gate.techniques.support import ROOT, needs_strace
 
 ROW = re.compile(r"^\| (`[A-Z`, ]+`) \| `([A-Z]+)` \| `([A-Z]+)` \|$", re.MULTILINE)
