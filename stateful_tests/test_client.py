@@ -18,7 +18,7 @@ DELTAS = st.sampled_from([0, 7, -7, client.MAX_DELTA, -client.MAX_DELTA])
 MALFORMED = st.sampled_from(MALFORMED_LINES)
 
 
-class Receiver(RuleBasedStateMachine):
+class ReceiverMachine(RuleBasedStateMachine):
     def __init__(self, program):
         super().__init__()
         self.model = Model(client.State())
@@ -91,7 +91,7 @@ class Receiver(RuleBasedStateMachine):
 
 
 class TestReceiver(MachineTest):
-    machine = Receiver
+    machine = ReceiverMachine
     target = Client
     sequences = 30
     steps = 20

@@ -27,7 +27,7 @@ JITTERS = st.sampled_from([0, 0.02, 1])
 WAITS = st.sampled_from([0, 0, 5, 1, -1])  # time can go back a little, as when the clocks of two workers differ
 
 
-class LeaseQueue(RuleBasedStateMachine):
+class LeaseQueueMachine(RuleBasedStateMachine):
     tickets = Bundle("tickets")  # no rule consumes a ticket, so it comes back when it is stale
 
     def __init__(self, program):
@@ -123,7 +123,7 @@ class LeaseQueue(RuleBasedStateMachine):
 
 
 class TestLeaseQueue(MachineTest):
-    machine = LeaseQueue
+    machine = LeaseQueueMachine
     target = Worker
     sequences = 200
     steps = 40

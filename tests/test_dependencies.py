@@ -24,7 +24,7 @@ PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 def modules_of(requirements):
     names = (re.match(r"[\w-]+", requirement)[0] for requirement in requirements)
-    return {name.removesuffix("-binary").replace("-", "_") for name in names}
+    return {name.removesuffix("-binary").removesuffix("-core").replace("-", "_") for name in names}
 
 
 def imported_by(source):

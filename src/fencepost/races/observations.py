@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from fencepost.races.values import Leaf, leaves_of, raised_text
-from fencepost.schedules.executions import Action, Execution, Outcome, Step
+from fencepost.schedules.executions import Action, Execution, Outcome, ScheduledStep
 from fencepost.storage.database import Contents, Row
 
 RAISED = " raised"
@@ -67,7 +67,7 @@ def mirrored(observation: Observation) -> Observation:
     def swap_action(action: Action) -> Action:
         return replace(action, actor=swapped(action.actor))
 
-    def swap_step(step: Step) -> Step:
+    def swap_step(step: ScheduledStep) -> ScheduledStep:
         enabled = tuple(sorted(map(swapped, step.enabled)))
         resumed = list(map(swap_action, step.resumed))
         return replace(step, enabled=enabled, action=swap_action(step.action), resumed=resumed)

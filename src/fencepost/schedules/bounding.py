@@ -7,7 +7,7 @@ bound is a depth-first search from the start, which repeats a few schedules but 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from fencepost.schedules.executions import Execution, Step
+from fencepost.schedules.executions import Execution, ScheduledStep
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Run, replay, require_branch
 
@@ -68,7 +68,7 @@ class PreemptionBounding:
 
     def _depth_first(self, bound: int) -> Iterator[Execution]:
         path: list[_State] = []
-        prefix: Sequence[Step] = ()
+        prefix: Sequence[ScheduledStep] = ()
         while True:
             expected = tuple(state.chosen for state in path)
             execution = self._run(replay(expected))
@@ -84,7 +84,7 @@ class PreemptionBounding:
                 return
             prefix = execution.steps[: len(path) - 1]
 
-    def _mark_contention(self, path: Sequence[_State], steps: Sequence[Step]) -> None:
+    def _mark_contention(self, path: Sequence[_State], steps: Sequence[ScheduledStep]) -> None:
         for index, (state, step) in enumerate(zip(path, steps, strict=True)):
             if state.is_contended or not state.untried or state.running != step.actor:
                 continue
@@ -106,7 +106,7 @@ class PreemptionBounding:
         return False
 
 
-def _extend(path: list[_State], steps: Sequence[Step]) -> None:
+def _extend(path: list[_State], steps: Sequence[ScheduledStep]) -> None:
     """Add the states that an execution passed after the end of the path."""
     for step in steps[len(path) :]:
         running = None

@@ -7,7 +7,7 @@ from itertools import islice
 
 from fencepost.schedules.bounding import PreemptionBounding
 from fencepost.schedules.dpor import Dpor
-from fencepost.schedules.executions import Action, Diverged, Execution, Gap, HiddenWait, Request, Step
+from fencepost.schedules.executions import Action, Diverged, Execution, Gap, HiddenWait, Request, ScheduledStep
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
 
@@ -137,7 +137,7 @@ def _without_mirror_images(run: Run, alone: Execution) -> Run:
         return run
     reads = writes.index(True)
 
-    def allowed(steps: Sequence[Step], enabled: tuple[int, ...]) -> tuple[int, ...]:
+    def allowed(steps: Sequence[ScheduledStep], enabled: tuple[int, ...]) -> tuple[int, ...]:
         taken_by_a = sum(step.actor == 0 for step in steps)
         b_would_write_first = taken_by_a <= reads and len(steps) - taken_by_a == reads
         return (0,) if b_would_write_first and 0 in enabled else enabled

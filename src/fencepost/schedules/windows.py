@@ -47,7 +47,7 @@ from enum import IntEnum, auto
 from itertools import takewhile
 
 from fencepost.base.call_sites import CallStack
-from fencepost.schedules.executions import Execution, Step, Wait
+from fencepost.schedules.executions import Execution, ScheduledStep, Wait
 from fencepost.schedules.footprints import OPAQUE, Footprint, Space, conflict
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Run, replay
@@ -127,21 +127,23 @@ class _Footprints:
     ignored: Collection[str]
     caches: Collection[str]
 
-    def of(self, step: Step) -> Footprint:
+    def of(self, step: ScheduledStep) -> Footprint:
         """Return what the step reads, writes and locks, in a form that holds in any execution."""
         spaces = (Space.DATA, Space.LOCK, Space.UNKNOWN)
         portable = self.independence.portable(step.footprint)
         return frozenset(each for each in portable if each.space in spaces and each.region.name not in self.ignored)
 
-    def writes_of(self, step: Step) -> Footprint:
+    def writes_of(self, step: ScheduledStep) -> Footprint:
         return frozenset(access for access in self.of(step) if access.writes)
 
 
-def _first_turn(execution: Execution) -> list[Step]:
+def _first_turn(execution: Execution) -> list[ScheduledStep]:
     return list(takewhile(lambda step: step.actor == execution.steps[0].actor, execution.steps))
 
 
-def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:
+def _windows_in(
+    own: Sequence[ScheduledStep], others: Sequence[ScheduledStep], footprints: _Footprints
+) -> Iterator[Window]:
     theirs = frozenset(access for step in others for access in footprints.of(step))
     read: set[str] = set()
     not_read_back: set[str] = set()
@@ -175,7 +177,9 @@ def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
         not_read_back = (not_read_back - reads) | writes
 
 
-def _inversions(own: Sequence[Step], others: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:
+def _inversions(
+    own: Sequence[ScheduledStep], others: Sequence[ScheduledStep], footprints: _Footprints
+) -> Iterator[Window]:
     theirs = [footprints.writes_of(step) for step in others]
     furthest = 0  # how far the other actor gets before it needs the last thing that this one has taken so far
     for index, step in enumerate(own):
@@ -194,11 +198,11 @@ def _inversions(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
         furthest = max(furthest, needed_at)
 
 
-def _continues_loop(step: Step, earlier: Sequence[Step]) -> bool:
+def _continues_loop(step: ScheduledStep, earlier: Sequence[ScheduledStep]) -> bool:
     return bool(_stack_of(step)) and _stack_of(step) in map(_stack_of, earlier)
 
 
-def _with_guards(windows: Sequence[Window], own: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:
+def _with_guards(windows: Sequence[Window], own: Sequence[ScheduledStep], footprints: _Footprints) -> Iterator[Window]:
     flags: list[range] = []
     for window in windows:
         yield replace(window, guard=max((flag.start for flag in flags if window.steps in flag), default=None))
@@ -209,16 +213,16 @@ def _with_guards(windows: Sequence[Window], own: Sequence[Step], footprints: _Fo
             flags.append(range(window.steps, max(again, default=0)))
 
 
-def _stack_of(step: Step) -> CallStack:
+def _stack_of(step: ScheduledStep) -> CallStack:
     return step.action.request.stack if step.action.request else ()
 
 
-def _only_reads(step: Step) -> bool:
+def _only_reads(step: ScheduledStep) -> bool:
     """A step without a footprint is an effect."""
     return bool(step.footprint) and not any(access.writes for access in step.footprint)
 
 
-def _turn_after(window: Window, execution: Execution) -> list[Step]:
+def _turn_after(window: Window, execution: Execution) -> list[ScheduledStep]:
     """Return the steps that the other actor takes right after the switch."""
     return list(takewhile(lambda step: step.actor != window.actor, execution.steps[window.steps :]))
 

@@ -6,14 +6,14 @@ from fencepost import QueueGuarantees
 from fencepost.gate.queues.breaches import Breaches
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.violation import Violation
+from fencepost.model.queues.behavior import Behavior
 from fencepost.model.queues.guarantees import NO_JOB_LOST
-from fencepost.model.queues.habits import Habits
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.terms import Terms
 
 
 def new_breaches():
-    target = SimpleNamespace(model=QueueJudge(Terms(QueueGuarantees(), Habits(roles=("put", "claim", "ack")))))
+    target = SimpleNamespace(model=QueueJudge(Terms(QueueGuarantees(), Behavior(roles=("put", "claim", "ack")))))
     return target, Breaches(SimpleNamespace(target=target))
 
 

@@ -60,8 +60,8 @@ def load(tmp_path):
 )
 def test_the_second_parameter_makes_a_function_a_role(load, source, declared, further):
     _, terms = load(source)
-    assert list(roles_of(terms.habits)) == ["put", "claim", "ack", *declared, *further]
-    assert [role.name for role in terms.habits.further_roles] == further
+    assert list(roles_of(terms.behavior)) == ["put", "claim", "ack", *declared, *further]
+    assert [role.name for role in terms.behavior.further_roles] == further
 
 
 def test_each_value_has_a_label_of_its_own(load):
@@ -96,7 +96,7 @@ def test_an_imported_function_is_a_role_like_any_other(load, statement, tmp_path
     (tmp_path / "roles.py").write_text(roles)
     monkeypatch.setitem(sys.modules, "roles", module_at(tmp_path / "roles.py"))
     _, terms = load(statement)
-    assert list(roles_of(terms.habits))[-2:] == ["cancel", "release"]
+    assert list(roles_of(terms.behavior))[-2:] == ["cancel", "release"]
 
 
 def test_a_call_gets_the_chosen_value_unless_its_job_is_plain(load):

@@ -17,12 +17,12 @@ from fencepost.gate.queues.unrepeated import Unrepeated
 from fencepost.gate.report.guarantees import summarize
 from fencepost.gate.report.outcomes import CheckOutcome
 from fencepost.gate.results import Check, Finding, Result, Status
+from fencepost.model.queues.behavior import Behavior, IdleRole
 from fencepost.model.queues.calls import SWEEP, wait
 from fencepost.model.queues.guarantees import ONE_HOLDER
-from fencepost.model.queues.habits import Habits, IdleRole
 from fencepost.model.queues.terms import Terms
 
-HABITS = Habits(
+BEHAVIOR = Behavior(
     roles=("put", "claim", "ack", "nack", "sweep"),
     lease_s=60,
     crash_attempts=3,
@@ -34,8 +34,8 @@ SEEN = Unrepeated(ONE_HOLDER.name, ONE_HOLDER.breach, calls=())
 BROKEN = replace(TESTED, witnesses=[Witness(ONE_HOLDER, calls=(), known=(), seen=SEEN)])
 
 
-def survey(findings=TESTED, habits=HABITS, **options):
-    return Survey(Terms(QueueGuarantees(**options), habits), recovered_parts=(), findings=findings)
+def survey(findings=TESTED, behavior=BEHAVIOR, **options):
+    return Survey(Terms(QueueGuarantees(**options), behavior), recovered_parts=(), findings=findings)
 
 
 def outcome(technique, status=Status.PASSED, guarantee="", **tested):
@@ -99,11 +99,11 @@ def test_an_option_is_a_gap_only_if_what_it_asks_for_is_not_checked(options, top
 
 def test_options_that_fit_get_no_remark():
     options = {"lease_s": 60, "attempts": 3, "expires_s": 600, "waive": "fence", "require": "stale-ack"}
-    assert remarks_on(survey(habits=replace(HABITS, life_s=600), **options)) == []
+    assert remarks_on(survey(behavior=replace(BEHAVIOR, life_s=600), **options)) == []
 
 
 def test_a_role_is_a_gap_unless_it_works_with_some_value():
-    idle = survey(habits=replace(HABITS, idle_roles=(IdleRole("nack", "changes nothing"),)))
+    idle = survey(behavior=replace(BEHAVIOR, idle_roles=(IdleRole("nack", "changes nothing"),)))
     assert [(remark.topic, remark.name) for remark in remarks_on(idle)] == [(Topic.GAP, "nack")]
     assert row("stale-nack", idle) == "not tried: nack() changes nothing"
     assert remarks_on(replace(idle, others=[survey()])) == []

@@ -2,7 +2,7 @@ import pytest
 
 from fencepost.gate.reproducer.turns import turns_of
 from fencepost.gate.violations.faults import Turn
-from fencepost.schedules.executions import Action, Execution, Request, Step, Wait
+from fencepost.schedules.executions import Action, Execution, Request, ScheduledStep, Wait
 
 pytestmark = pytest.mark.unit
 
@@ -14,7 +14,7 @@ def action(actor, text, *marks, wait=None):
 def turns(*steps):
     """Each step is an action, or a list of an action and those that it resumes."""
     groups = [step if isinstance(step, list) else [step] for step in steps]
-    return turns_of(Execution([Step((0, 1), first, resumed) for first, *resumed in groups]))
+    return turns_of(Execution([ScheduledStep((0, 1), first, resumed) for first, *resumed in groups]))
 
 
 def test_a_turn_ends_at_the_first_mark_of_the_next_step():

@@ -9,7 +9,7 @@ from fencepost.deployment.controller import ReachedFailpoint
 from fencepost.deployment.protocol import FailpointReport, WorkerFailpointKind
 from fencepost.findings.diagnostics import Role
 from fencepost.findings.kinds import Kind, Trigger
-from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.config import Promise
 from fencepost.gate.workers.diagnosis import diagnose
 from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
@@ -23,7 +23,7 @@ from fencepost.gate.workers.findings import (
 )
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
-from fencepost.gate.workers.records import Disconnected, Exited, Signaled, Started, Step, UncaughtError
+from fencepost.gate.workers.records import Disconnected, Exited, Signaled, Started, UncaughtError, WorkerStep
 from fencepost.storage.guard.addresses import ServerKind
 
 pytestmark = pytest.mark.unit
@@ -35,16 +35,16 @@ SECOND = 2
 
 def statement(worker, text, line=10, *, thread=None, stack=None):
     stack = stack or (CallSite("/app/jobs.py", line, "claim"),)
-    return Step(worker, thread or worker, WorkerFailpointKind.STATEMENT, text, stack)
+    return WorkerStep(worker, thread or worker, WorkerFailpointKind.STATEMENT, text, stack)
 
 
 def start(worker, job, *, stack=(CallSite("/app/jobs.py", 20, "send"),), follows_gap=False):  # noqa: B008 - immutable
-    return Step(worker, worker, WorkerFailpointKind.JOB_START, job, stack, follows_gap)
+    return WorkerStep(worker, worker, WorkerFailpointKind.JOB_START, job, stack, follows_gap)
 
 
 def job_run(worker, job, **options):
     started = start(worker, job, **options)
-    return [started, Step(worker, worker, WorkerFailpointKind.JOB_DONE, job, started.stack)]
+    return [started, WorkerStep(worker, worker, WorkerFailpointKind.JOB_DONE, job, started.stack)]
 
 
 def fault_at(step, event):
@@ -53,7 +53,7 @@ def fault_at(step, event):
     return WorkerFault(event, ReachedFailpoint(report, 1, b""))
 
 
-def diagnostic_of(problem, fault, records, *, server=None, pending=(), guarantee=Guarantee.EXACTLY_ONCE):
+def diagnostic_of(problem, fault, records, *, server=None, pending=(), guarantee=Promise.EXACTLY_ONCE):
     evidence = WorkerEvidence(
         problem=problem,
         fault=fault,

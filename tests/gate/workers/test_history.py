@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.deployment.protocol import WorkerFailpointKind
 from fencepost.gate.workers.history import _may_write
-from fencepost.gate.workers.records import Step
+from fencepost.gate.workers.records import WorkerStep
 
 pytestmark = pytest.mark.unit
 
@@ -23,4 +23,4 @@ pytestmark = pytest.mark.unit
     ],
 )
 def test_only_a_write_is_blamed_for_an_overwritten_result(statement, expected):
-    assert _may_write(Step(0, 0, WorkerFailpointKind.STATEMENT, statement, ())) is expected
+    assert _may_write(WorkerStep(0, 0, WorkerFailpointKind.STATEMENT, statement, ())) is expected

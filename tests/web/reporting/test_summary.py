@@ -8,7 +8,7 @@ import pytest
 
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
-from fencepost.web.adapters.tasks.base import Call
+from fencepost.web.adapters.tasks.base import TaskCall
 from fencepost.web.data.findings import Consequence, Scenario
 from fencepost.web.data.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.data.results import NO_USER, Competition, Edits, EndpointResult, Exploration, Pairs, Results, Skip
@@ -309,7 +309,7 @@ def test_dismissed_outcomes_and_their_rules_are_shown_on_request():
 @pytest.mark.parametrize("kind", [UnitKind.TASK, UnitKind.COMMAND])
 def test_a_task_or_a_command_that_never_writes_is_listed(kind):
     recorder = Recorder()
-    with recorder.record(Call(kind, "sweep", print)):
+    with recorder.record(TaskCall(kind, "sweep", print)):
         pass
     assert f"does not write to the database in any test: {kind} sweep" in text_of(report_of(recorder.results))
 

@@ -8,7 +8,7 @@ from unittest import mock
 
 from fencepost.storage.sql.summary import Verb
 from fencepost.web.data.footprints import Footprint
-from fencepost.web.data.jobs import Await, Goal, IsWanted, Job, JobState, OpenNote
+from fencepost.web.data.jobs import Await, Goal, IsWanted, JobState, OpenNote, ReplayJob
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.recordings import OrmName, RecordedUnit, Snapshot
 from fencepost.web.data.results import Results
@@ -18,14 +18,16 @@ from fencepost.web.service import pool as pools
 from fencepost.web.service.coordinator import Coordinator
 
 
-def job_for(*endpoints: str, features: Iterable[object] | None = None, is_partner: bool = False, **details: Any) -> Job:
+def job_for(
+    *endpoints: str, features: Iterable[object] | None = None, is_partner: bool = False, **details: Any
+) -> ReplayJob:
     requests = [
         RecordedUnit(
             endpoint=name, test="", code="200", orm=OrmName.DJANGO, snapshot=Snapshot({}), is_partner=is_partner
         )
         for name in endpoints
     ]
-    return Job(requests=requests, features=frozenset(features or [endpoints]), **details)
+    return ReplayJob(requests=requests, features=frozenset(features or [endpoints]), **details)
 
 
 def submit(coordinator: Coordinator, *endpoints: str, checkpoints: Sequence[Any] = (), **details: Any) -> None:

@@ -9,7 +9,7 @@ import pytest
 from fencepost.findings.kinds import Symptom
 from fencepost.web.data.edits import UniqueConstraint
 from fencepost.web.data.findings import Finding, Scenario
-from fencepost.web.data.jobs import Job, JobState
+from fencepost.web.data.jobs import JobState, ReplayJob
 from fencepost.web.data.results import Results
 from fencepost.web.data.retests import Behavior, Conduct
 from fencepost.web.data.rules import Rule
@@ -41,7 +41,7 @@ def state(*findings, status="200", word="booked", scenario=Scenario.DOUBLE_SUBMI
 
 def job(endpoint):
     request = SimpleNamespace(test="test", endpoint=endpoint, ordinal=1, typed_words=frozenset({"7"}))
-    return Job(requests=[request], features=frozenset())
+    return ReplayJob(requests=[request], features=frozenset())
 
 
 def end_retests(search, batch, result):

@@ -25,9 +25,9 @@ from fencepost.gate.plugin.collection import (
     adapt_keywords,
     target_files,
 )
+from fencepost.gate.plugin.dispatcher import Dispatcher
 from fencepost.gate.plugin.scheduler import CheckScheduler
 from fencepost.gate.plugin.settings import GateSettings
-from fencepost.gate.plugin.threads import Threads
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.guarantees import summarize
 from fencepost.gate.report.issue import issue_lines
@@ -55,7 +55,7 @@ class GatePlugin:
         self._log = NoticeLog(settings.results)
         self._runner_context = RunnerContext(policy=settings.policy, on_notice=self._log.add)
         self._pool = ThreadPoolExecutor(settings.jobs)
-        self._threads: Threads[CheckItem | SearchTurn] = Threads(self._pool)
+        self._dispatcher: Dispatcher[CheckItem | SearchTurn] = Dispatcher(self._pool)
         self._scheduler: CheckScheduler[CheckItem | SearchTurn] = CheckScheduler(settings.previous_failures)
         self._files: list[TargetFile] = []
         self._initial_sources: dict[Path, bytes] = {}
@@ -87,7 +87,7 @@ class GatePlugin:
     def pytest_collection(self, session: pytest.Session) -> bool:
         """Load all files in parallel, and make an item of each selected check that is known by then."""
         self._files = target_files(session, self._selections, self._settings, self._runner_context)
-        loaders: Threads[None] = Threads(self._pool)
+        loaders: Dispatcher[None] = Dispatcher(self._pool)
         for file in self._files:
             loaders.submit(file.load)
         list(loaders.results(lambda: self._show(loading_progress(self._elapsed_s()))))
@@ -113,7 +113,7 @@ class GatePlugin:
             return None  # leave that to pytest's own loop
 
         self._schedule([*self._pending.values(), *(turn for file in self._files for turn in file.search_turns())])
-        for work in self._threads.results(lambda: self._show(self._progress())):
+        for work in self._dispatcher.results(lambda: self._show(self._progress())):
             file = work.file
             if isinstance(work, SearchTurn):
                 if file.end_turn(work):
@@ -205,11 +205,11 @@ class GatePlugin:
     def _schedule(self, work: Sequence[CheckItem | SearchTurn]) -> None:
         self._scheduler.add(work)
         for _ in work:
-            self._threads.submit(self._scheduler.execute_next)
+            self._dispatcher.submit(self._scheduler.execute_next)
 
     def _finish_searches(self) -> None:
         self._schedule([turn for file in self._files for turn in file.search_turns()])
-        for turn in self._threads.results(lambda: self._show(self._progress())):
+        for turn in self._dispatcher.results(lambda: self._show(self._progress())):
             assert isinstance(turn, SearchTurn)
             if turn.file.end_turn(turn):
                 self._schedule(turn.file.search_turns())

@@ -16,9 +16,9 @@ from fencepost.gate.target.operations import operation_error
 from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.conventions import Answer
 from fencepost.model.history import Operation
+from fencepost.model.queues.behavior import MIN_LEASE_S, UNLIMITED, Behavior
 from fencepost.model.queues.calls import DAY_S, JOB_NAMES, POLL, Calls, claim, wait
 from fencepost.model.queues.drain import has_claimed
-from fencepost.model.queues.habits import MIN_LEASE_S, UNLIMITED, Habits
 from fencepost.model.queues.judge import QueueJudge
 from fencepost.model.queues.roles import CLAIM, PUT, Role
 from fencepost.model.queues.terms import Terms
@@ -80,7 +80,7 @@ class Experiment:
     def claims_at_once(self) -> bool:
         """Return whether the job is there. A claim that takes longer than usual only shows that it comes later."""
         operation = self.call(POLL)
-        return has_claimed(operation) and operation.seconds < self._judge.terms.habits.claim_s + MIN_LEASE_S
+        return has_claimed(operation) and operation.seconds < self._judge.terms.behavior.claim_s + MIN_LEASE_S
 
     def answer(self, role: Role, ticket: Ticket | None = None) -> object:
         """Call a role, by default with the latest ticket."""
@@ -111,20 +111,20 @@ Start = Callable[[], Experiment]
 
 
 class Laboratory:
-    """Makes experiments with one job, each of which may rely on the ``habits`` that are known so far."""
+    """Makes experiments with one job, each of which may rely on the ``behavior`` that is known so far."""
 
-    def __init__(self, session: Session, habits: Habits) -> None:
+    def __init__(self, session: Session, behavior: Behavior) -> None:
         self.session = session
-        self.habits = habits
+        self.behavior = behavior
         self._terms = judge_of(session.target).terms
         self._series: list[Sequence[float]] = []
 
     @property
     def terms(self) -> Terms:
-        return replace(self._terms, habits=self.habits)
+        return replace(self._terms, behavior=self.behavior)
 
-    def learn(self, **habits: Any) -> None:
-        self.habits = replace(self.habits, **habits)
+    def learn(self, **behavior: Any) -> None:
+        self.behavior = replace(self.behavior, **behavior)
 
     def mistake(self, role: Role, reason: str) -> ConfigError:
         """Return the error for a role that fails. The usual form of the role is only the last guess at the cause."""
@@ -146,7 +146,7 @@ class Laboratory:
         return Experiment(self.session, QueueJudge(self.terms), on_wait=lambda: self.learn(has_waiting_calls=True))
 
     def waiting(self) -> Experiment:
-        return self.empty().follow([PUT(JOB), *self.habits.after_put])
+        return self.empty().follow([PUT(JOB), *self.behavior.after_put])
 
     def held(self) -> Experiment:
         experiment = self.waiting()
@@ -162,7 +162,7 @@ class Laboratory:
             if ending:
                 experiment.answer(ending)
             first_s = max(1, delays[-1] / 2) if delays else 1
-            seconds = experiment.seconds_until_claimed(self.habits.chores, first_s)
+            seconds = experiment.seconds_until_claimed(self.behavior.chores, first_s)
             if seconds is None:
                 break
             delays.append(seconds)
@@ -170,11 +170,11 @@ class Laboratory:
 
     def cover(self, *more: Sequence[float]) -> None:
         """Make the long wait longer than the first delays of each series, and count the attempts that it covers."""
-        habits = self.habits
+        behavior = self.behavior
         series = self._series = [*self._series, *more]
         covered = max(COVERED_BACKOFFS, self.terms.options.attempts or 0)
-        limit_s = min(DAY_S, (habits.life_s or math.inf) / WAITS_PER_LIFE)
-        long_s = min(max([habits.long_s, *(2 * delay for each in series for delay in each[:covered])]), limit_s)
+        limit_s = min(DAY_S, (behavior.life_s or math.inf) / WAITS_PER_LIFE)
+        long_s = min(max([behavior.long_s, *(2 * delay for each in series for delay in each[:covered])]), limit_s)
         long_s = math.ceil(max([long_s, *(each[0] for each in series if each)]))
         too_long = [index for each in series for index, delay in enumerate(each) if delay > long_s]
         self.learn(long_s=long_s, covered_attempts=min([covered, *too_long]) + 1)
@@ -188,16 +188,16 @@ class Laboratory:
         return None
 
     def _recipes(self) -> Iterator[Calls]:
-        pause = wait(self.habits.long_s)
-        chores = self.habits.chores
-        yield from [(), chores, (pause,), (pause, *self.habits.sweeps), (pause, *chores), (POLL,), (pause, POLL)]
+        pause = wait(self.behavior.long_s)
+        chores = self.behavior.chores
+        yield from [(), chores, (pause,), (pause, *self.behavior.sweeps), (pause, *chores), (POLL,), (pause, POLL)]
         # A backoff may follow, or the first sweep may only mark the job.
         yield from [(pause, *chores, pause), (pause, POLL, pause), (pause, *chores) * 2, (pause, *chores) * 3]
         yield (pause, *chores, POLL) * 3
 
     def stays_away(self, start: Start, recipe: Calls | None, seconds: float) -> bool:
         """Return whether no worker gets the job if only the first wait of its recipe is replaced."""
-        _, *rest = recipe or (wait(seconds), *self.habits.sweeps)
+        _, *rest = recipe or (wait(seconds), *self.behavior.sweeps)
         return not start().follow([wait(seconds), *rest]).claims_at_once()
 
     def backoff_s(self, start: Start, recipe: Calls | None) -> float:

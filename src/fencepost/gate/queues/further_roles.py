@@ -9,9 +9,9 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.gate.queues.experiments import Experiment, Laboratory
+from fencepost.model.queues.behavior import UNLIMITED, Effect, FurtherRole
 from fencepost.model.queues.calls import wait
 from fencepost.model.queues.features import roles_of
-from fencepost.model.queues.habits import UNLIMITED, Effect, FurtherRole
 from fencepost.model.queues.roles import ACK, NACK, ROLES, Role
 from fencepost.model.queues.terms import SURE_SHARE
 
@@ -20,8 +20,8 @@ SHARES_LEFT = (1 / 3, 2 / 3)
 
 
 def measure_further_roles(lab: Laboratory) -> None:
-    roles = roles_of(lab.habits)
-    further = tuple(_Inquiry(lab, roles[each.name]).measure() for each in lab.habits.further_roles)
+    roles = roles_of(lab.behavior)
+    further = tuple(_Inquiry(lab, roles[each.name]).measure() for each in lab.behavior.further_roles)
     lab.learn(further_roles=further)
 
 
@@ -52,33 +52,33 @@ class _Inquiry:
         return experiment
 
     def _comes_back(self, experiment: Experiment) -> bool:
-        return experiment.seconds_until_claimed(self._lab.habits.chores) is not None
+        return experiment.seconds_until_claimed(self._lab.behavior.chores) is not None
 
     def _effect(self) -> Effect:
-        habits = self._lab.habits
+        behavior = self._lab.behavior
         if not self._comes_back(self._called()):
             # If no dead worker's job comes back either, only a nack shows that the job is still there.
-            needs_nack = habits.after_crash is None and habits.after_nack is not None
+            needs_nack = behavior.after_crash is None and behavior.after_nack is not None
             return Effect.KEEPS if needs_nack and self._comes_back(self._called().after(NACK)) else Effect.FINISHES
-        if habits.after_crash is None or not self._ticket_still_works():
+        if behavior.after_crash is None or not self._ticket_still_works():
             return Effect.RELEASES
-        if habits.lease_s is None:  # only a restart ends a claim
-            return Effect.KEEPS if self._called().seconds_until_claimed(habits.sweeps) is None else Effect.RELEASES
+        if behavior.lease_s is None:  # only a restart ends a claim
+            return Effect.KEEPS if self._called().seconds_until_claimed(behavior.sweeps) is None else Effect.RELEASES
 
-        extension_s = habits.extension_s or habits.lease_s
-        ages_s = [habits.lease_s - share * extension_s for share in SHARES_LEFT]
+        extension_s = behavior.extension_s or behavior.lease_s
+        ages_s = [behavior.lease_s - share * extension_s for share in SHARES_LEFT]
         if self._stays_away(extension_s) and any(self._stays_away(extension_s, after_s=age_s) for age_s in ages_s):
             return Effect.RENEWS
-        return Effect.KEEPS if self._stays_away(habits.lease_s) else Effect.RELEASES
+        return Effect.KEEPS if self._stays_away(behavior.lease_s) else Effect.RELEASES
 
     def _stays_away(self, seconds: float, *, after_s: float = 0) -> bool:
-        habits = self._lab.habits
+        behavior = self._lab.behavior
         start = partial(self._called, after_s=after_s)
-        return self._lab.stays_away(start, habits.after_crash, SURE_SHARE * seconds + habits.grace_s)
+        return self._lab.stays_away(start, behavior.after_crash, SURE_SHARE * seconds + behavior.grace_s)
 
     def _ticket_still_works(self) -> bool:
         lab = self._lab
-        declared = [ROLES[name] for name in lab.habits.roles if ROLES[name].effect]
+        declared = [ROLES[name] for name in lab.behavior.roles if ROLES[name].effect]
         for role in [*declared, self._role]:
             if lab.held().is_accepted(role) and not self._called().is_accepted(role):
                 return False

@@ -14,10 +14,10 @@ from fencepost.gate.queues.experiments import JOB, Laboratory
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import Call, Raised
 from fencepost.model.history import Operation
+from fencepost.model.queues.behavior import Effect, IdleRole
 from fencepost.model.queues.calls import wait
 from fencepost.model.queues.features import feature_with, roles_of
 from fencepost.model.queues.features.base import Experiment, Feature
-from fencepost.model.queues.habits import Effect, IdleRole
 from fencepost.model.queues.roles import NACK, SWEEP, Role
 
 
@@ -26,8 +26,8 @@ def measure_idle_roles(lab: Laboratory) -> None:
 
 
 def _idle_roles(lab: Laboratory) -> Iterator[IdleRole]:
-    for role in roles_of(lab.habits).values():
-        if feature := feature_with(role.name, lab.habits):
+    for role in roles_of(lab.behavior).values():
+        if feature := feature_with(role.name, lab.behavior):
             operation = _idle_use_of_name(lab, role, feature)
         elif role is SWEEP:
             operation = _idle_sweep(lab)
@@ -50,7 +50,7 @@ def _idle_use_of_name(lab: Laboratory, role: Role, feature: Feature) -> Operatio
 
 def _idle_sweep(lab: Laboratory) -> Operation | None:
     """A sweep may have other work than expired leases, so it is enough if it looks at the storage."""
-    operation = _without_change(lab.held().follow([wait(lab.habits.long_s)]), SWEEP(), lab)
+    operation = _without_change(lab.held().follow([wait(lab.behavior.long_s)]), SWEEP(), lab)
     return operation if operation and not _accesses_of(operation) else None
 
 
@@ -60,7 +60,7 @@ def _idle_use_of_ticket(lab: Laboratory, role: Role) -> Operation | None:
     if operation is None or (role is not NACK and _only_reads(operation)):  # as "how many attempts are left?" does
         return None
     # A lease may be the time of a file, or a lock of a session, which are no stored data.
-    chores = lab.habits.chores
+    chores = lab.behavior.chores
     return operation if experiment.seconds_until_claimed(chores) == lab.held().seconds_until_claimed(chores) else None
 
 

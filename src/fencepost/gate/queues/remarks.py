@@ -22,8 +22,8 @@ def remarks_on(survey: Survey) -> list[Remark]:
 
 
 def _on_roles(survey: Survey) -> Iterator[Remark]:
-    for name, symptom in survey.terms.habits.idle_roles:
-        if all(name in other.terms.habits.idle_names for other in survey.others):
+    for name, symptom in survey.terms.behavior.idle_roles:
+        if all(name in other.terms.behavior.idle_names for other in survey.others):
             yield Remark(Topic.GAP, name, f"{name}() {symptom}, even when it has work to do; fix it, or remove it")
 
 

@@ -10,9 +10,9 @@ from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
 from fencepost.base.notices import Topic, post
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.shared_work import SharedWork
-from fencepost.gate.queues.attempts import Witness
 from fencepost.gate.queues.discrepancies import Demonstration, Discrepancy, discrepancies
-from fencepost.gate.queues.search import Findings, Search
+from fencepost.gate.queues.search import Findings, QueueSearch
+from fencepost.gate.queues.sequence_runner import Witness
 from fencepost.gate.queues.shrinking import REPETITIONS, for_report, repeated
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.queues.table import broken_in, tested_in, unrepeated_in, why_impossible, why_not_tried
@@ -84,7 +84,7 @@ class Sequential(Technique):
         self, context: CheckContext, findings: Findings, discrepancy: Discrepancy, demonstration: Demonstration
     ) -> None:
         """Raise the discrepancy as a finding. If a known breach is in the way, it is a gap."""
-        judge = QueueJudge(replace(self._terms, habits=demonstration.habits), findings.known)
+        judge = QueueJudge(replace(self._terms, behavior=demonstration.behavior), findings.known)
         violation = _breach(context, judge, demonstration.calls)
         if violation is None:
             _post_gap(context, f"{discrepancy.text}; {demonstration.remedy}")
@@ -154,7 +154,7 @@ def _count(context: CheckContext, findings: Findings) -> None:
 
 def _search_again(context: CheckContext) -> None:
     with context.session as session:
-        for _ in Search(session, SharedWork(Path(tempfile.mkdtemp(dir=context.scratch)))).run(context.effort):
+        for _ in QueueSearch(session, SharedWork(Path(tempfile.mkdtemp(dir=context.scratch)))).run(context.effort):
             pass
     raise ConfigError("a call of the search did not return, but that did not happen again")
 

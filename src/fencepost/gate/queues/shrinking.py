@@ -63,7 +63,7 @@ def for_report(session: Session, violation: Violation) -> Violation:
     if plain := same_breach(_renumbered(violation.operations)):  # or else it takes the new handles of a drain
         shorter = quickly(session, partial(_without_needless_calls, same_breach, plain, lambda each: each.operations))
         calls = _renumbered(shorter.operations)
-        longest = wait(judge_of(session.target).terms.habits.long_s)
+        longest = wait(judge_of(session.target).terms.behavior.long_s)
         quicker = tuple(min(call, longest) if call.function == WAIT else call for call in calls)
         violation = same_breach(quicker) or same_breach(calls) or plain
     return with_cause(session, violation)

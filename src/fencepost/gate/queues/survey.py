@@ -74,13 +74,13 @@ class Survey:
         return survey
 
     def exploration_of(self, target: Target) -> QueueExploration:
-        """Return the situations, with a target whose judge knows the habits and excuses the known breaches."""
+        """Return the situations, with a target whose judge knows the behavior and excuses the known breaches."""
         findings = self.findings or Findings(known=self.inherited)
         surveyed = replace(
             target,
             model=QueueJudge(self.terms, findings.known),
             recovered_parts=self.recovered_parts,
             shrinker=shrink,
-            traits=replace(target.traits, reuse_obstacle=self.terms.habits.reuse_obstacle),
+            traits=replace(target.traits, reuse_obstacle=self.terms.behavior.reuse_obstacle),
         )
         return QueueExploration(surveyed, findings.paths)

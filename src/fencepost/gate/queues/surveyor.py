@@ -18,7 +18,7 @@ from fencepost.gate.engine.shared_work import SharedWork
 from fencepost.gate.queues import saved
 from fencepost.gate.queues.judges import judge_of
 from fencepost.gate.queues.measurement import measure, measure_with_values
-from fencepost.gate.queues.search import Findings, Search
+from fencepost.gate.queues.search import Findings, QueueSearch
 from fencepost.gate.queues.survey import Survey
 from fencepost.gate.results import Check, Result, Status
 from fencepost.gate.settings import RunSettings
@@ -119,11 +119,11 @@ def _count_witnesses(survey: Survey) -> int:
 def _measure_queue(usual: Survey | None, context: CheckContext) -> None:
     """Output a survey whose search has not begun."""
     with context.session as session:
-        habits = measure_with_values(session, usual.terms.habits) if usual else measure(session)
+        behavior = measure_with_values(session, usual.terms.behavior) if usual else measure(session)
     recovered_parts = context.target.recovered_parts
-    if usual and habits.has_one_process:
+    if usual and behavior.has_one_process:
         recovered_parts = recovered_parts or usual.recovered_parts
-    terms = replace(judge_of(context.target).terms, habits=habits)
+    terms = replace(judge_of(context.target).terms, behavior=behavior)
     context.output.append(Survey(terms, recovered_parts, Findings(is_partial=True)).encode())
 
 
@@ -132,7 +132,7 @@ def _search_queue(survey: Survey, directory: Path, sequences: Sequence[Calls] | 
     assert survey.findings
     # A background thread may finish an unobserved login between two sequences.
     with context.session as session, guard.allowing_unseen_drivers():
-        search = Search(session, SharedWork(directory, context.activity.waiting_for_a_runner))
+        search = QueueSearch(session, SharedWork(directory, context.activity.waiting_for_a_runner))
         for _ in search.run(context.effort) if sequences is None else search.retrace(sequences):
             if len(search.findings.witnesses) > len(survey.findings.witnesses):
                 break

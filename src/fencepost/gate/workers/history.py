@@ -21,9 +21,9 @@ from fencepost.gate.workers.records import (
     Record,
     Signaled,
     Started,
-    Step,
     ThreadDied,
     UncaughtError,
+    WorkerStep,
 )
 from fencepost.storage.sql.dialects import POSTGRES
 from fencepost.storage.sql.summary import summarize
@@ -44,7 +44,9 @@ class History:
         """The job of each producer that is shown, which is only in a run that pauses one."""
         self.actors = [*self.producers, *self.workers]
         self.records = [record for record in records if record.worker in self.actors or isinstance(record, CameDue)]
-        self.steps = {position: record for position, record in enumerate(self.records) if isinstance(record, Step)}
+        self.steps = {
+            position: record for position, record in enumerate(self.records) if isinstance(record, WorkerStep)
+        }
         statements = [step for step in self.steps.values() if step.is_statement and not step.is_commit]
         self._locator = Locator(None, [(step.subject, step.stack) for step in statements])
         self._sites_of_jobs = {site for step in self.steps.values() if not step.is_statement for site in step.stack}
@@ -193,7 +195,7 @@ class History:
         deaths = (record for record in later if isinstance(record, ThreadDied) and record.worker == self.workers[0])
         return next(deaths, None)
 
-    def lost_subscription(self) -> Step | None:
+    def lost_subscription(self) -> WorkerStep | None:
         """Return the statement by which the first worker subscribed, unless it did so again after the fault."""
         positions = [
             position
@@ -202,7 +204,7 @@ class History:
         ]
         return self.steps[positions[-1]] if positions and positions[-1] < self.position_of_fault() else None
 
-    def first_two_starts(self, job: str | None) -> tuple[Step, Step]:
+    def first_two_starts(self, job: str | None) -> tuple[WorkerStep, WorkerStep]:
         """Return the first two starts of a job that was duplicated."""
         first, second, *_ = self.starts_of(job)
         return self.steps[first], self.steps[second]
@@ -227,7 +229,7 @@ def innermost(stack: CallStack) -> Location | None:
     return location_of(stack[0]) if stack else None
 
 
-def _may_write(step: Step) -> bool:
+def _may_write(step: WorkerStep) -> bool:
     """Return whether a step may change the storage. That selects only the line to blame, and never the verdict.
 
     A statement is SQL, a file operation such as ``os.rename a b``, or commands of Redis such as ``MULTI; DEL``.

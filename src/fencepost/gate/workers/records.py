@@ -34,7 +34,7 @@ class Record:
 
 
 @dataclass(frozen=True)
-class Step(Record):
+class WorkerStep(Record):
     """A thread of a worker executes a statement, starts a job or completes one."""
 
     thread_id: int
@@ -208,7 +208,7 @@ class StepRecorder:
             self._statements_since_job += 1
         subject = " ".join(without_secrets(subject).split())[:MAX_STATEMENT_LENGTH]
         caller = caller or StatementCaller(threading.get_native_id(), call_stack(), is_implicit=False)
-        step = Step(
+        step = WorkerStep(
             self._worker,
             caller.thread_id,
             kind,

@@ -3,7 +3,7 @@
 from typing import assert_never
 
 from fencepost.deployment.protocol import JobStyle
-from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.config import Promise
 from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
 from fencepost.gate.workers.findings import (
@@ -179,7 +179,7 @@ def _for_duplicate_after_fault(fault: WorkerFault, evidence: WorkerEvidence) -> 
             return "after a connection error, retry only the statement, not the job; or make the job idempotent"
         case WorkerEvent.LIMITED:
             return "cancel the time limit as soon as the job has had its effect, and do not retry the job after that"
-        case _ if evidence.guarantee is Guarantee.AT_MOST_ONCE:
+        case _ if evidence.guarantee is Promise.AT_MOST_ONCE:
             return "claim each job atomically before running it, and never requeue a job that has been claimed"
         case WorkerEvent.HELD_UP:
             return 'a paused worker can outlive its lease: make the job idempotent, and set PROMISE to "at least once"'

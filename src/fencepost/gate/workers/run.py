@@ -19,7 +19,7 @@ from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import gaps, messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.clock import WarpedClock
-from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.config import Promise
 from fencepost.gate.workers.delays import Delay
 from fencepost.gate.workers.events import Arrival, WorkerEvent
 from fencepost.gate.workers.evidence import WorkerEvidence, WorkerFault
@@ -93,7 +93,7 @@ class WorkerRun:
     """A deployment, together with its jobs and the guarantee that applies to them. See ``start_run``."""
 
     def __init__(
-        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
+        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Promise, traits: WorkerTraits
     ) -> None:
         self.target = target
         self.jobs = jobs
@@ -290,7 +290,7 @@ class WorkerRun:
 
 @contextlib.contextmanager
 def start_run(
-    target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
+    target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Promise, traits: WorkerTraits
 ) -> Iterator[WorkerRun]:
     """Reset the storage and enqueue the jobs. At the end of the context, kill all workers.
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import gaps
 from fencepost.gate.workers.baseline import WorkerBaseline
-from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.config import Promise
 from fencepost.gate.workers.events import RAISED, WorkerEvent
 from fencepost.gate.workers.facts import Fact, facts_in
 from fencepost.gate.workers.failing import ALWAYS, Fate
@@ -23,7 +23,7 @@ from fencepost.program.worker_events import wake_worker
 
 def sample_takeover(target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path) -> Sample:
     """Let a successor complete the job of a worker that never resumes."""
-    with start_run(target, directory, [retries.job], Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
+    with start_run(target, directory, [retries.job], Promise.AT_LEAST_ONCE, baseline.traits) as run:
         successor = await_successor(run, run.start_paused(WorkerEvent.HELD_UP, baseline.first_start))
         if successor is None:
             raise Unsupported("no successor has started the job")
@@ -50,7 +50,7 @@ def sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retrie
 
 def _sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path) -> Sample | None:
     seen: set[Fact] = set()
-    with start_run(target, directory, [retries.job], Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
+    with start_run(target, directory, [retries.job], Promise.AT_LEAST_ONCE, baseline.traits) as run:
         deployment = run.deployment
         run.fail(replace(retries.failing(1), fate=Fate.RETRY))
         deployment.observe(lambda _failpoint: seen.update(facts_in(target.rows())))
@@ -65,7 +65,7 @@ def _sample_retry(target: WorkerTarget, baseline: WorkerBaseline, retries: Retri
 def sample_failures(target: WorkerTarget, baseline: WorkerBaseline, retries: Retries, directory: Path) -> Sample:
     """Let two jobs fail until the queue gives them up, or once if it is not known to do so."""
     attempts = retries.attempts if retries.gives_up else 1
-    with start_run(target, directory, FEW_JOBS, Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
+    with start_run(target, directory, FEW_JOBS, Promise.AT_LEAST_ONCE, baseline.traits) as run:
         for job in FEW_JOBS:
             run.deployment.fail(job, ALWAYS)
         RetryObserver(run, baseline).run_out_of_attempts(len(FEW_JOBS) * attempts)

@@ -8,7 +8,7 @@ import psutil
 
 from fencepost.deployment.protocol import JOB_NAMES
 from fencepost.gate.workers import gaps
-from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.config import Promise
 from fencepost.gate.workers.evidence import WorkerEvidence
 from fencepost.gate.workers.findings import WorkerStalled
 from fencepost.gate.workers.gaps import Unchecked
@@ -34,7 +34,7 @@ def blaming_only_new_stalls(
     evidence = check(directory, looks_for_stall=True)
     if evidence is None or not isinstance(evidence.problem, WorkerStalled):
         return evidence
-    with start_run(target, new_directory(directory), FEW_JOBS, Guarantee.AT_LEAST_ONCE, traits) as run:
+    with start_run(target, new_directory(directory), FEW_JOBS, Promise.AT_LEAST_ONCE, traits) as run:
         worker = run.deployment.start_worker()
         run.deployment.wait(traits.settle_s)
         stalls_anyway = has_stalled(run, worker)

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 
 from fencepost.model.base import RESTART, Call, Raised, Ticket
 from fencepost.model.history import Operation
+from fencepost.model.queues.behavior import Behavior
 from fencepost.model.queues.calls import FIRST_DRAIN_TICKET, JOB_NAMES, Calls, ack, claim, wait
-from fencepost.model.queues.habits import Habits
 
 TICKETS = (Ticket(FIRST_DRAIN_TICKET), Ticket(FIRST_DRAIN_TICKET + 1))
 """A second worker claims while the first holds its job, and so finds a job that is in the queue twice."""
@@ -22,7 +22,7 @@ Make = Callable[[Call, int], Operation]
 
 @dataclass(frozen=True)
 class Drain:
-    habits: Habits
+    behavior: Behavior
     early_pauses: tuple[Calls, ...] = ()
     """The pauses before the rounds that look at the queue while its leases still last."""
     debts: frozenset[tuple[str, ...]] = frozenset()
@@ -44,9 +44,9 @@ class Drain:
         return [*operations, *(make(call, 0) for call in self.reads)]
 
     def _usual_rounds(self, make: Make) -> list[Operation]:
-        habits = self.habits
-        pauses = [*self.early_pauses, *((wait(seconds), *habits.chores) for seconds in habits.waits_s)]
-        if habits.restart_ends_leases:  # the handles of the trial have been closed
+        behavior = self.behavior
+        pauses = [*self.early_pauses, *((wait(seconds), *behavior.chores) for seconds in behavior.waits_s)]
+        if behavior.restart_ends_leases:  # the handles of the trial have been closed
             pauses[0] = (RESTART, *pauses[0])
         operations = [operation for pause in pauses[:-1] for operation in self._round(pause, make)]
         if not (self.always_waits_long or self._missing(operations)):
@@ -59,7 +59,7 @@ class Drain:
     def _rounds_until(self, missing: set[str], make: Make) -> list[Operation]:
         operations = []
         for seconds in GROWING_WAITS_S:
-            operations += self._round((wait(seconds), *self.habits.chores), make)
+            operations += self._round((wait(seconds), *self.behavior.chores), make)
             if not missing.isdisjoint(_jobs_in(operations)):
                 break
         return operations
@@ -68,7 +68,7 @@ class Drain:
         operations = [make(call, 0) for call in pause]
         acks = []
         for number, ticket in enumerate(TICKETS):
-            client = 0 if self.habits.has_one_process else number
+            client = 0 if self.behavior.has_one_process else number
             operations.append(make(claim(ticket), client))
             if not has_claimed(operations[-1]):
                 break

@@ -10,7 +10,7 @@ NEARLY_SHARE = 0.9
 """A wait of this share of some time surely ends before it."""
 
 
-class Company(Enum):
+class JobMix(Enum):
     """What two jobs are to each other."""
 
     DISTINCT = auto()
@@ -26,8 +26,8 @@ class Move(NamedTuple):
     calls: Calls
     leads_on: bool = True
     """Whether the search goes on from the state after the move."""
-    company: Company | None = None
-    """The company into which the move leads, if that is another one."""
+    mix: JobMix | None = None
+    """The mix into which the move leads, if that is another one."""
 
 
 class Rival(NamedTuple):

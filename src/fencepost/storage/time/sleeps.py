@@ -31,7 +31,7 @@ ENDLESS_SLEEPS = 5000
 
 
 @dataclass(frozen=True, kw_only=True)
-class Company:
+class Others:
     """Who could end the wait of a call."""
 
     rivals: Peers
@@ -69,51 +69,51 @@ class Sleeper:
     _skipped_s: float = 0
     _first_sleep_at: float | None = None
 
-    def plan(self, seconds: float, line: CallStack, company: Company) -> SleepPlan:
+    def plan(self, seconds: float, line: CallStack, others: Others) -> SleepPlan:
         """Decide on the next sleep."""
         if seconds > 0:  # this moves the clock, so it need not creep
             self.readings = ClockReadings()
             seconds += OVERSLEEP_S
-        sleep = self._plan(seconds, line, company)
+        sleep = self._plan(seconds, line, others)
         if sleep.is_waiting or is_in_loop(line):
             return sleep
         # A single sleep does not poll for the others, so it lasts its whole time on every clock.
-        has_running_rivals = company.rivals is not Peers.NONE and not company.takes_turns
+        has_running_rivals = others.rivals is not Peers.NONE and not others.takes_turns
         return replace(sleep, moves_monotonic_clocks=True, has_running_rivals=has_running_rivals)
 
-    def plan_creep(self, line: CallStack, company: Company) -> SleepPlan:
+    def plan_creep(self, line: CallStack, others: Others) -> SleepPlan:
         """Decide on the sleep that stands in for a round of a loop that waits for the clock."""
-        if self._has_rivals(company):
-            return self._wait_for_rivals(CREEP_S, company)
-        if self._awaits_helpers(company.helpers):  # they work in real time, so the deadline must not come sooner
-            return replace(self._plan(CREEP_S, line, company), real_s=CREEP_S)
-        return replace(self._plan(creep_s(self._skipped_s), line, company), real_s=0)
+        if self._has_rivals(others):
+            return self._wait_for_rivals(CREEP_S, others)
+        if self._awaits_helpers(others.helpers):  # they work in real time, so the deadline must not come sooner
+            return replace(self._plan(CREEP_S, line, others), real_s=CREEP_S)
+        return replace(self._plan(creep_s(self._skipped_s), line, others), real_s=0)
 
-    def _has_rivals(self, company: Company) -> bool:
-        return company.rivals is not Peers.NONE and self._short_sleeps < MAX_SHORT_SLEEPS
+    def _has_rivals(self, others: Others) -> bool:
+        return others.rivals is not Peers.NONE and self._short_sleeps < MAX_SHORT_SLEEPS
 
-    def _plan(self, seconds: float, line: CallStack, company: Company) -> SleepPlan:
+    def _plan(self, seconds: float, line: CallStack, others: Others) -> SleepPlan:
         self._sleeps_by_line[line] += 1
         count = self._sleeps_by_line[line]
-        has_rivals = self._has_rivals(company)
+        has_rivals = self._has_rivals(others)
         if has_rivals and (count > 1 or is_in_loop(line)):
-            return self._wait_for_rivals(seconds, company)
+            return self._wait_for_rivals(seconds, others)
 
-        awaits_helpers = self._awaits_helpers(company.helpers)
+        awaits_helpers = self._awaits_helpers(others.helpers)
         if awaits_helpers and not self.is_operation:
             real_s = min(seconds, HELPER_PATIENCE_S)
         else:
             real_s = min(seconds, self.longest_s) if count <= MAX_REAL_SLEEPS else 0
         is_alone = not has_rivals and not awaits_helpers
-        virtual_s = self._skip(seconds, count, company) if is_alone else seconds
+        virtual_s = self._skip(seconds, count, others) if is_alone else seconds
         return SleepPlan(virtual_s=virtual_s, real_s=real_s, is_waiting=count > 1, moves_monotonic_clocks=is_alone)
 
-    def _wait_for_rivals(self, seconds: float, company: Company) -> SleepPlan:
-        are_idle = company.takes_turns or company.rivals is Peers.IDLE  # a busy machine must not use up the patience
+    def _wait_for_rivals(self, seconds: float, others: Others) -> SleepPlan:
+        are_idle = others.takes_turns or others.rivals is Peers.IDLE  # a busy machine must not use up the patience
         if are_idle and seconds > 0:
             self._short_sleeps += 1
         short_s = min(seconds, SHORT_SLEEP_S)
-        real_s = 0 if company.takes_turns else max(short_s, min(seconds, self.longest_s))
+        real_s = 0 if others.takes_turns else max(short_s, min(seconds, self.longest_s))
         return SleepPlan(virtual_s=short_s, real_s=real_s, is_waiting=True, moves_monotonic_clocks=False)
 
     def _awaits_helpers(self, helpers: Peers) -> bool:
@@ -122,12 +122,12 @@ class Sleeper:
             self._first_sleep_at = now
         return helpers is Peers.BUSY or (helpers is Peers.IDLE and now - self._first_sleep_at < HELPER_PATIENCE_S)
 
-    def _skip(self, seconds: float, count: int, company: Company) -> float:
+    def _skip(self, seconds: float, count: int, others: Others) -> float:
         """Return how long a sleep lasts that nobody can cut short."""
         if count > MAX_EXACT_SLEEPS and seconds > 0 and self._skipped_s < MAX_STRETCHED_S:
             seconds = max(seconds, STRETCH * self._skipped_s)
         self._skipped_s += seconds
         is_endless = count > ENDLESS_SLEEPS and self._skipped_s >= MAX_STRETCHED_S
-        if is_endless and company.rivals is company.helpers is Peers.NONE and self.on_endless_wait:
+        if is_endless and others.rivals is others.helpers is Peers.NONE and self.on_endless_wait:
             self.on_endless_wait()
         return seconds

@@ -60,7 +60,7 @@ class IsKnown:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Job:
+class ReplayJob:
     """A request to examine by itself, or two that are to race. A channel to a branch of each checkpoint is attached.
 
     If it ``joins_pool``, the channel to the checkpoint itself comes before those.
@@ -244,7 +244,7 @@ class Advance:
     """Asks an examiner to run the next stage of a job. The reply is a ``JobState``, or None if it has no such job."""
 
     number: int
-    job: Job | None = None
+    job: ReplayJob | None = None
     """The job itself. Like the channels to its checkpoints, it is sent only for the first stage."""
     review: Review = field(default_factory=Review)
 
@@ -276,7 +276,7 @@ class JobState:
     conduct: Conduct = field(default_factory=Conduct)
     """It stays empty without ``--fencepost-try-fixes``."""
 
-    def fail(self, job: Job, obstacle: NotExamined) -> None:
+    def fail(self, job: ReplayJob, obstacle: NotExamined) -> None:
         """End the job, and record the obstacle unless the run can do without this job."""
         first, *others = job.requests
         may_fail_run = isinstance(obstacle, InternalFailure | Aborted)

@@ -11,9 +11,9 @@ from fencepost.web.data.jobs import (
     Features,
     IsKnown,
     IsWanted,
-    Job,
     OfferReader,
     OfferRefusal,
+    ReplayJob,
     features_of_pair,
     features_of_rivalry,
 )
@@ -157,12 +157,12 @@ def _distinct(candidates: Sequence[Candidate]) -> list[Candidate]:
     return list(firsts.values())
 
 
-def _own_job(candidate: Candidate, service: Channel) -> Job:
+def _own_job(candidate: Candidate, service: Channel) -> ReplayJob:
     is_variant = not candidate.is_irreplaceable and (candidate.has_caller or service.ask(IsKnown(candidate.lines)))
     return replace(_job([candidate], candidate.features), is_variant=is_variant)
 
 
-def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, Job]]:
+def _surveys(candidates: Sequence[Candidate], service: Channel) -> Iterator[tuple[Candidate, ReplayJob]]:
     """Yield the jobs that only take a footprint.
 
     A request that does nothing new may still change other columns, which only a replay shows.
@@ -188,7 +188,7 @@ def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candida
 
 def _rivalries(
     candidates: Sequence[Candidate], refusals: Sequence[Candidate]
-) -> Iterator[tuple[tuple[Candidate, Candidate], Job]]:
+) -> Iterator[tuple[tuple[Candidate, Candidate], ReplayJob]]:
     """Yield each refused request with the latest accepted one at its endpoint, which may be the reason for the refusal.
 
     The refusal of an exact repeat is left to the double submit.
@@ -207,16 +207,16 @@ def _rivalries(
 
 
 @contextlib.contextmanager
-def _branches(candidates: Sequence[Candidate], job: Job) -> Iterator[list[Channel]]:
+def _branches(candidates: Sequence[Candidate], job: ReplayJob) -> Iterator[list[Channel]]:
     followers = candidates[0].followers if job.followers else []
     checkpoints = [each.checkpoint for each in candidates] + [each.checkpoint for each in followers]
     with contextlib.ExitStack() as stack:
         yield [stack.enter_context(contextlib.closing(each.branch())) for each in checkpoints]
 
 
-def _job(candidates: Sequence[Candidate], features: Features) -> Job:
+def _job(candidates: Sequence[Candidate], features: Features) -> ReplayJob:
     is_examined = not all(candidate.recording.is_partner for candidate in candidates)
-    return Job(
+    return ReplayJob(
         requests=[candidate.recording for candidate in candidates],
         followers=[follower.recording for follower in candidates[0].followers if is_examined],
         features=features,

@@ -25,8 +25,8 @@ from fencepost.web.data.jobs import (
     Features,
     Goal,
     IsWanted,
-    Job,
     JobState,
+    ReplayJob,
     ResultsOfTest,
     Sightings,
     unique_features,
@@ -96,7 +96,7 @@ class Coordinator:
         with self._changed:
             return self._backlog.deduplicator.is_known(features)
 
-    def add(self, job: Job, checkpoints: Sequence[Channel]) -> None:
+    def add(self, job: ReplayJob, checkpoints: Sequence[Channel]) -> None:
         """Take over a job of a test, and its checkpoints."""
         with self._changed:
             if job.is_pair and not job.is_rivalry and self._options.is_in_focus(job.requests):
@@ -196,7 +196,7 @@ class Coordinator:
             keep_share(results, self._options.shard, self._backlog.results_of_pairs())
             return results
 
-    def _is_needless(self, job: Job) -> bool:
+    def _is_needless(self, job: ReplayJob) -> bool:
         """Return whether a job is a partner that cannot be in any pair, or a pair that this run is not to race."""
         if job.is_partner:
             return not job.joins_pool or self._options.max_pairs == 0

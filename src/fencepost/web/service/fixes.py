@@ -24,7 +24,7 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.edits import Edit, Remedy, UniqueConstraint, with_milder_locks
 from fencepost.web.data.findings import Finding, Scenario
 from fencepost.web.data.footprints import ConflictKind, Footprint, conflicts_between
-from fencepost.web.data.jobs import Features, FixProgress, Job, JobState, unique_features
+from fencepost.web.data.jobs import Features, FixProgress, JobState, ReplayJob, unique_features
 from fencepost.web.data.results import Competition, Fix, Fixes, Rejection, Results
 from fencepost.web.data.retests import Bug, Retest
 from fencepost.web.data.units import words_in
@@ -35,7 +35,7 @@ MAX_KEPT_JOBS = 64
 MAX_ATTEMPTS = 6
 """How many remedies are tried for one error."""
 
-Batch = list[tuple[Job, list[Channel]]]
+Batch = list[tuple[ReplayJob, list[Channel]]]
 """Retests that may run at the same time, each with its checkpoints."""
 type _Retests[T] = Generator[Batch, None, T]
 """A search that yields each batch, and goes on once that has ended."""
@@ -45,7 +45,7 @@ type _Retests[T] = Generator[Batch, None, T]
 class _Case:
     """A job that has ended, and what it takes to repeat it."""
 
-    job: Job
+    job: ReplayJob
     checkpoints: Sequence[Channel]
     state: JobState
     errors: list[Finding] = field(init=False)
@@ -104,7 +104,7 @@ class FixSearch:
         self._released.update(case.job.pair)
         case.release()
 
-    def note_end(self, job: Job, checkpoints: Sequence[Channel], state: JobState) -> None:
+    def note_end(self, job: ReplayJob, checkpoints: Sequence[Channel], state: JobState) -> None:
         """Take over the checkpoints of a job, or take note of the result of a retest."""
         if job.retest:
             self._ended[job.features] = state
@@ -221,7 +221,9 @@ class FixSearch:
             if other is case or not other.checkpoints:
                 continue
             if _lock_conflicts(state.footprint, theirs) - _lock_conflicts(case.state.footprint, theirs):
-                job = Job(requests=[*case.job.requests, *other.job.requests], features=frozenset(), is_from_pool=True)
+                job = ReplayJob(
+                    requests=[*case.job.requests, *other.job.requests], features=frozenset(), is_from_pool=True
+                )
                 yield _Case(job, [case.checkpoints[0], other.checkpoints[0]], JobState())
 
     def _describe(self, remedy: Remedy, passed: _Passed) -> Fix:

@@ -12,7 +12,7 @@ from fencepost.web.data.channel import Channel
 from fencepost.web.data.footprints import Footprint
 from fencepost.web.data.jobs import (
     Features,
-    Job,
+    ReplayJob,
     features_of_pair,
     features_of_rivalry,
 )
@@ -96,7 +96,7 @@ class PairPlanner:
     def _add_job(self, members: Choice, rivalry: Features | None = None) -> None:
         """Queue a pair. If this run cannot race the pair, no other pair may take its place."""
         requests = [member.recording for member in members]
-        job = Job(
+        job = ReplayJob(
             requests=requests,
             features=rivalry or frozenset({("from the pool", features_of_pair(*requests))}),
             is_from_pool=True,

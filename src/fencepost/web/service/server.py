@@ -30,10 +30,10 @@ from fencepost.web.data.jobs import (
     FreeMemory,
     IsKnown,
     IsWanted,
-    Job,
     JobState,
     OfferReader,
     OfferRefusal,
+    ReplayJob,
     ResultsOfTest,
     Review,
     Sightings,
@@ -105,7 +105,7 @@ class Service:
     def _take_over(self, message: object, checkpoints: list[Channel]) -> None:
         """Handle a message that is no question."""
         match message:
-            case Job():
+            case ReplayJob():
                 self._meter.add(*message.requests, *message.followers)
                 self._coordinator.add(message, checkpoints)
             case OfferReader():

@@ -27,7 +27,7 @@ from fencepost.gate.techniques.interleave.trials import (
     count_schedule,
     was_call_intercepted,
 )
-from fencepost.schedules.executions import Action, Diverged, Execution, Gap, Inconclusive, Step
+from fencepost.schedules.executions import Action, Diverged, Execution, Gap, Inconclusive, ScheduledStep
 from fencepost.schedules.footprints import Footprint, Space, conflict
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.recall import Recall
@@ -228,7 +228,7 @@ def _is_overtaken(execution: Execution) -> bool:
     return False
 
 
-def _conflicts_with_first(step: Step, others: Iterable[Step]) -> bool:
+def _conflicts_with_first(step: ScheduledStep, others: Iterable[ScheduledStep]) -> bool:
     return any(other.actor == 0 and conflict(step.footprint, other.footprint) for other in others)
 
 

@@ -14,7 +14,7 @@ preemptions at exactly the right steps, which a general search does not reach wi
 from collections.abc import Iterator, Sequence
 
 from fencepost.drivers.files.calls import FileVerb
-from fencepost.schedules.executions import Execution, Step
+from fencepost.schedules.executions import Execution, ScheduledStep
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.strategies import Chooser, Run, without_preemption
 
@@ -57,7 +57,7 @@ def _in_phases(*phases: tuple[int, int | None]) -> Chooser:
     """In each phase, an actor runs until it has taken that many steps in all, or else for as long as it can."""
     remaining = list(phases)
 
-    def choose(steps: Sequence[Step], enabled: tuple[int, ...]) -> int:
+    def choose(steps: Sequence[ScheduledStep], enabled: tuple[int, ...]) -> int:
         while remaining:
             actor, total = remaining[0]
             if actor in enabled and (total is None or sum(step.actor == actor for step in steps) < total):

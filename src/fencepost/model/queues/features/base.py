@@ -11,10 +11,10 @@ from typing import Any, ClassVar, Protocol, Self
 from fencepost.model.base import Call
 from fencepost.model.conventions import Guarantee
 from fencepost.model.history import Operation
+from fencepost.model.queues.behavior import Behavior
 from fencepost.model.queues.calls import Calls
 from fencepost.model.queues.case import Case, Cause
-from fencepost.model.queues.habits import Habits
-from fencepost.model.queues.jobs import Job, Jobs, Outcome
+from fencepost.model.queues.jobs import Jobs, JobState, Outcome
 from fencepost.model.queues.moves import Move, Rival
 from fencepost.model.queues.roles import Role
 from fencepost.model.queues.terms import Terms
@@ -33,11 +33,11 @@ class Experiment(Protocol):
 
 
 class Laboratory(Protocol):
-    habits: Habits
+    behavior: Behavior
 
     @property
     def terms(self) -> Terms: ...
-    def learn(self, **habits: Any) -> None: ...
+    def learn(self, **behavior: Any) -> None: ...
     def empty(self) -> Experiment: ...
     def waiting(self) -> Experiment: ...
     def held(self) -> Experiment: ...
@@ -83,7 +83,7 @@ class Feature:
         """Return the outcomes of any call, given those that it has without the feature."""
         return plain
 
-    def ending(self, jobs: Jobs, call: Call) -> Iterable[Job]:
+    def ending(self, jobs: Jobs, call: Call) -> Iterable[JobState]:
         """Return the jobs whose leases a call of its role may end before it has its effect."""
         return ()
 

@@ -12,7 +12,7 @@ from fencepost.model.queues.calls import JOB_NAMES, Calls, put
 from fencepost.model.queues.case import Case, Cause
 from fencepost.model.queues.features.base import Experiment, Feature, Laboratory
 from fencepost.model.queues.guarantees import CANCEL_IS_FINAL, HOLDER_ACCEPTED, NO_JOB_LOST, ONE_HOLDER
-from fencepost.model.queues.jobs import Embargo, Job, Jobs, Outcome, each, with_job
+from fencepost.model.queues.jobs import Embargo, Jobs, JobState, Outcome, each, with_job
 from fencepost.model.queues.moves import Move
 from fencepost.model.queues.outcomes import ACCEPTANCES, ANY_ANSWER, DENIALS
 from fencepost.model.queues.roles import Role, Takes
@@ -79,7 +79,7 @@ class Cancel(Feature):
         yield Outcome(with_job(jobs, withdrawn), None)
         yield from each(jobs, DENIALS)
 
-    def ending(self, jobs: Jobs, call: Call) -> list[Job]:
+    def ending(self, jobs: Jobs, call: Call) -> list[JobState]:
         return [job for job in jobs if job.name in call.arguments and self.takes_held_jobs]
 
     def moves(self, terms: Terms, jobs: Jobs) -> Iterator[Move]:

@@ -17,7 +17,7 @@ from fencepost.model.queues.case import Case, Cause
 from fencepost.model.queues.features.base import Experiment, Feature, Laboratory
 from fencepost.model.queues.features.cancel import Cancel
 from fencepost.model.queues.guarantees import ACK_IS_FINAL, HOLDER_ACCEPTED, NO_JOB_LOST, ONE_HOLDER
-from fencepost.model.queues.jobs import Job, Jobs, Outcome, each, with_job
+from fencepost.model.queues.jobs import Jobs, JobState, Outcome, each, with_job
 from fencepost.model.queues.outcomes import ANY_ANSWER, with_new_job
 from fencepost.model.queues.roles import ACK, NACK, Role, Takes, declaration_of
 from fencepost.model.queues.terms import Terms
@@ -63,9 +63,9 @@ class Change(Feature):
             return lab.waiting().follow([call])
 
         def comes(experiment: Experiment) -> bool:
-            return experiment.seconds_until_claimed(lab.habits.chores) is not None
+            return experiment.seconds_until_claimed(lab.behavior.chores) is not None
 
-        seconds = changed().seconds_until_claimed(lab.habits.chores)
+        seconds = changed().seconds_until_claimed(lab.behavior.chores)
         if seconds is None:
             return Cancel(self.name).measured(lab)
         lab.cover([seconds])
@@ -74,26 +74,26 @@ class Change(Feature):
             self,
             recipe=lab.recipe(changed, needs_time=False),
             repeats_held_jobs=is_ack_final and comes(lab.held().follow([call]).after(ACK)),
-            ends_held_jobs=lab.habits.after_crash is not None and not comes(lab.held().follow([call])),
+            ends_held_jobs=lab.behavior.after_crash is not None and not comes(lab.held().follow([call])),
             repeats_done_jobs=is_ack_final and comes(lab.held().after(ACK).follow([call])),
         )
 
     def starts(self, lab: Laboratory) -> Iterator[Experiment]:
         """A ``retry`` may only work on a dead letter, and a ``resume`` only after another function."""
-        habits = lab.habits
+        behavior = lab.behavior
         yield lab.empty().follow([put(JOB)])
         yield lab.waiting()
         yield lab.held()
         yield lab.held().after(ACK)
-        if habits.after_nack is not None:
+        if behavior.after_nack is not None:
             yield lab.held().after(NACK)
             dead = lab.held().after(NACK)
-            for _ in range(habits.failure_attempts - 1):
-                dead.follow([*habits.after_nack, POLL]).after(NACK)
+            for _ in range(behavior.failure_attempts - 1):
+                dead.follow([*behavior.after_nack, POLL]).after(NACK)
             yield dead
-        for further in habits.further_roles:
+        for further in behavior.further_roles:
             yield lab.held().after(declaration_of(further))
-        for other in habits.features:
+        for other in behavior.features:
             if isinstance(other, Cancel):
                 yield lab.waiting().follow([other.role(JOB)])
 
@@ -105,23 +105,24 @@ class Change(Feature):
         for after in afters:
             yield from each(after, ANY_ANSWER)
 
-    def _effects(self, terms: Terms, jobs: Jobs, job: Job) -> Iterator[Jobs]:
+    def _effects(self, terms: Terms, jobs: Jobs, job: JobState) -> Iterator[Jobs]:
         if job.is_done:
             yield jobs
             if self.repeats_done_jobs or job.is_withdrawn or job.is_given_up:
                 yield with_new_job(terms, jobs, job.name)
             return
-        way_back = job.way_back if job.holder else self.recipe or job.way_back
-        job = job._replace(is_changed=True, embargo=None, todo=terms.patience, until_due=None, way_back=way_back)
+        until_claimable = job.hints.until_claimable if job.holder else self.recipe or job.hints.until_claimable
+        job = job._replace(is_changed=True, embargo=None, until_owed=terms.patience, until_due=None)
+        job = job.claimable_after(until_claimable)
         yield with_job(jobs, job)
         # After its lease, the queue may still take the job to be running.
         if job.holder and self.repeats_held_jobs:
-            yield with_job(jobs, job.released()._replace(holder=None, way_back=self.recipe))
+            yield with_job(jobs, job.released()._replace(holder=None).claimable_after(self.recipe))
             yield with_new_job(terms, with_job(jobs, job), job.name)
         if job.holder and self.ends_held_jobs:
             yield with_job(jobs, job.released()._replace(is_done=True))
 
-    def ending(self, jobs: Jobs, call: Call) -> list[Job]:
+    def ending(self, jobs: Jobs, call: Call) -> list[JobState]:
         return [job for job in jobs if job.name in call.arguments and (self.repeats_held_jobs or self.ends_held_jobs)]
 
     def phrases(self) -> Iterator[str]:

@@ -34,14 +34,14 @@ class Delays(Feature):
         def delayed() -> Experiment:
             return lab.empty().follow([put(JOB_NAMES[0])])
 
-        lab.learn(long_s=max(lab.habits.long_s, math.ceil(2 * value.delay_s)))
+        lab.learn(long_s=max(lab.behavior.long_s, math.ceil(2 * value.delay_s)))
         if (recipe := lab.recipe(delayed, needs_time=True)) is not None:
             lab.learn(after_put=recipe)
             return self
-        seconds = delayed().seconds_until_claimed(lab.habits.chores)
+        seconds = delayed().seconds_until_claimed(lab.behavior.chores)
         actual_s = seconds if seconds is not None and seconds <= DAY_S else None  # otherwise the job counts as lost
-        long_s = max(lab.habits.long_s, math.ceil(actual_s or 0))
-        lab.learn(long_s=long_s, after_put=(wait(long_s), *lab.habits.chores))
+        long_s = max(lab.behavior.long_s, math.ceil(actual_s or 0))
+        lab.learn(long_s=long_s, after_put=(wait(long_s), *lab.behavior.chores))
         return replace(self, actual_s=actual_s)
 
     def outcomes(self, terms: Terms, jobs: Jobs, call: Call, plain: list[Outcome]) -> list[Outcome]:
@@ -62,7 +62,7 @@ class Delays(Feature):
     def rivals(self, terms: Terms, jobs: Jobs, call: Call, takeover: Calls) -> Iterator[Rival]:
         """A claim may come before the delay is written."""
         if call.function == PUT.name and not jobs and _delay_of(terms, *call.arguments):
-            yield Rival((SWEEP(), POLL) if SWEEP.name in terms.habits.roles else (POLL,), is_likely=True)
+            yield Rival((SWEEP(), POLL) if SWEEP.name in terms.behavior.roles else (POLL,), is_likely=True)
 
     def discrepancies(self) -> Iterator[str]:
         if self.actual_s:

@@ -11,7 +11,7 @@ from fencepost.model.queues.case import Case, Cause, RoleCall
 from fencepost.model.queues.features.base import Feature, Laboratory
 from fencepost.model.queues.guarantees import EQUAL_JOBS, NO_EXCEPTIONS, NO_JOB_LOST, ONLY_WHAT_WAS_PUT
 from fencepost.model.queues.jobs import Jobs, Outcome, each, is_timely
-from fencepost.model.queues.moves import Company, Move, Rival
+from fencepost.model.queues.moves import JobMix, Move, Rival
 from fencepost.model.queues.outcomes import ANY_ERROR
 from fencepost.model.queues.roles import ACK, CLAIM, PUT, SWEEP
 from fencepost.model.queues.terms import Terms
@@ -48,7 +48,7 @@ class EqualJobs(Feature):
         dropped = each(added.jobs[:-1], (None, ANY_ERROR))
         # Only as much as was measured is owed, since a job may be unique only for a while.
         equal = [job for job in jobs if job.name in call.arguments]
-        is_as_measured = any(job.is_new and (self.are_dropped_while_held or not job.claims) for job in equal)
+        is_as_measured = any(job.is_new and (self.are_dropped_while_held or not job.attempts.claims) for job in equal)
         return [*dropped, *([] if is_as_measured else [added]), *failed]
 
     def excuses_a_loss(self, jobs: Jobs, excused: Collection[Guarantee]) -> bool:
@@ -56,7 +56,7 @@ class EqualJobs(Feature):
 
     def moves(self, terms: Terms, jobs: Jobs) -> Iterator[Move]:
         if again := _equal_put(terms, jobs):
-            yield Move("equal put", (again,), company=Company.EQUAL)
+            yield Move("equal put", (again,), mix=JobMix.EQUAL)
 
     def rivals(self, terms: Terms, jobs: Jobs, call: Call, takeover: Calls) -> Iterator[Rival]:
         if call.function == PUT.name and not jobs and EQUAL_JOBS not in terms.options.waived:
@@ -97,12 +97,12 @@ def _is_dropped(lab: Laboratory, *, while_held: bool) -> bool:
         experiment = lab.held() if while_held else lab.empty().follow([put(first)])
         if isinstance(experiment.call(put(job)).result, Raised):
             return False
-        experiment.follow(lab.habits.after_put)
+        experiment.follow(lab.behavior.after_put)
         if not (while_held or experiment.claim()):
             return False
         if experiment.claim():  # before the first job is done, since its ack might take an equal one along
             return True
-        return experiment.after(ACK).seconds_until_claimed(lab.habits.chores) is not None
+        return experiment.after(ACK).seconds_until_claimed(lab.behavior.chores) is not None
 
     return not comes_second(first) and comes_second(other)
 

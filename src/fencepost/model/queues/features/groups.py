@@ -14,7 +14,7 @@ from fencepost.model.queues.calls import JOB_NAMES, put
 from fencepost.model.queues.case import Case, Cause
 from fencepost.model.queues.features.base import Feature, Laboratory
 from fencepost.model.queues.guarantees import IN_ORDER, ONE_AT_A_TIME
-from fencepost.model.queues.jobs import Job, Jobs, Outcome
+from fencepost.model.queues.jobs import Jobs, JobState, Outcome
 from fencepost.model.queues.roles import ACK
 from fencepost.model.queues.terms import Terms
 
@@ -36,7 +36,7 @@ class Groups(Feature):
             return self
         orders = [JOB_NAMES, JOB_NAMES[::-1]] * (ORDER_TRIALS // 2)  # a queue may sort its jobs by name
         is_ordered = all(
-            lab.empty().follow([*map(put, names), *lab.habits.after_put]).claim() == names[0] for names in orders
+            lab.empty().follow([*map(put, names), *lab.behavior.after_put]).claim() == names[0] for names in orders
         )
         return replace(self, is_exclusive=True, is_ordered=is_ordered)
 
@@ -51,11 +51,11 @@ class Groups(Feature):
             for each in plain
         ]
 
-    def _broken_by(self, job: Job, *, beside: Job) -> tuple[Guarantee, ...]:
+    def _broken_by(self, job: JobState, *, beside: JobState) -> tuple[Guarantee, ...]:
         """Return what is broken if a job is handed out. Only first starts have an order, since a retry may go last."""
         if beside.is_held:
             return (ONE_AT_A_TIME, *beside.fences)
-        is_untouched = not any(each.claims or each.is_done or each.is_changed for each in (job, beside))
+        is_untouched = not any(each.attempts.claims or each.is_done or each.is_changed for each in (job, beside))
         return (IN_ORDER,) if self.is_ordered and is_untouched and beside.number < job.number and beside.life_s else ()
 
     def needs_a_kill(self, jobs: Jobs) -> bool:
@@ -75,9 +75,9 @@ class Groups(Feature):
 
 
 def _keeps_a_job_back(lab: Laboratory) -> bool:
-    habits = lab.habits
-    experiment = lab.empty().follow([*map(put, JOB_NAMES), *habits.after_put])
-    if not experiment.claim() or any(experiment.follow(habits.sweeps).claim() for _ in range(LOOKS)):
+    behavior = lab.behavior
+    experiment = lab.empty().follow([*map(put, JOB_NAMES), *behavior.after_put])
+    if not experiment.claim() or any(experiment.follow(behavior.sweeps).claim() for _ in range(LOOKS)):
         return False
     experiment.after(ACK)
-    return any(experiment.follow(habits.sweeps).claims_at_once() for _ in range(LOOKS))
+    return any(experiment.follow(behavior.sweeps).claims_at_once() for _ in range(LOOKS))

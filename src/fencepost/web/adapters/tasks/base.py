@@ -24,7 +24,7 @@ _REFUSALS = ("LockError", "RateLimitExceeded", "RowGone", "SystemExit", "TaskLoc
 
 
 @dataclass
-class Call:
+class TaskCall:
     """The call of a task or a command as a ``Unit``."""
 
     kind: UnitKind

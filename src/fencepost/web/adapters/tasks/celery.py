@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
-from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, TaskCall, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
@@ -61,7 +61,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object], **request: object) -> Call:
+def call_of(task: Any, args: Sequence[object], kwargs: Mapping[str, object], **request: object) -> TaskCall:
     """Return the unit for one delivery of a task.
 
     ``request`` has attributes of ``task.request``. Those that are None get their defaults.
@@ -76,7 +76,7 @@ def registered(app: Any, name: str | None) -> Any:
     return app._tasks.get(name)  # noqa: SLF001 - see above
 
 
-def _describe(task: Any, /, *args: object, **kwargs: object) -> Call | None:
+def _describe(task: Any, /, *args: object, **kwargs: object) -> TaskCall | None:
     """Return the unit for a direct call of a registered task, or else None.
 
     A class that is not registered cannot be sent to a worker. A mixin may also serve other classes.
@@ -181,7 +181,9 @@ def _keeping_request(task: Any) -> patched:
     return patched(task, "push_request", lambda *arguments, **fields: push(*arguments, **vars(task.request) | fields))
 
 
-def loader(task: Any, /, args: Any = None, kwargs: Any = None, *_: object, **options: Any) -> Callable[[], Call] | None:
+def loader(
+    task: Any, /, args: Any = None, kwargs: Any = None, *_: object, **options: Any
+) -> Callable[[], TaskCall] | None:
     """Return the ``load`` of an ``Outbox`` for a call of ``apply_async``."""
     if task is None or options.get("countdown") or options.get("eta"):
         return None

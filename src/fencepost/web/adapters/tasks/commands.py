@@ -6,7 +6,7 @@ import inspect
 import sys
 from typing import Any
 
-from fencepost.web.adapters.tasks.base import Call, recording_method
+from fencepost.web.adapters.tasks.base import TaskCall, recording_method
 from fencepost.web.data.project import is_project_module
 from fencepost.web.data.units import Delivery, Record, UnitKind
 
@@ -24,19 +24,19 @@ def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]
     return recording_method(module.BaseCommand, "execute", _describe_django, record)
 
 
-def _describe_django(command: Any, /, *args: object, **options: object) -> Call | None:
+def _describe_django(command: Any, /, *args: object, **options: object) -> TaskCall | None:
     module = type(command).__module__
     if not is_project_module(module):  # such as `migrate`
         return None
     # Not `command.execute`: the checkpoint is already within any override of that.
     execute = sys.modules["django.core.management.base"].BaseCommand.execute
     run = functools.partial(execute, command, *args, **options)
-    return Call(UnitKind.COMMAND, module.rpartition(".")[2], run, _DELIVERY)
+    return TaskCall(UnitKind.COMMAND, module.rpartition(".")[2], run, _DELIVERY)
 
 
-def _describe_click(command: Any, context: Any) -> Call | None:
+def _describe_click(command: Any, context: Any) -> TaskCall | None:
     is_group = hasattr(command, "list_commands")
     if is_group or command.callback is None or not is_project_module(inspect.unwrap(command.callback).__module__):
         return None
     run = functools.partial(sys.modules["click.core"].Command.invoke, command, context)
-    return Call(UnitKind.COMMAND, str(command.name), run, _DELIVERY)
+    return TaskCall(UnitKind.COMMAND, str(command.name), run, _DELIVERY)

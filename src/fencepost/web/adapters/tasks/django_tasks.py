@@ -6,7 +6,7 @@ import importlib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, TaskCall, recording_method
 from fencepost.web.adapters.tasks.queues import Outbox
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
@@ -24,12 +24,12 @@ def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]
     return recording_method(module.Task, "call", _describe, record)
 
 
-def call_of(path: str, args: Sequence[object], kwargs: Mapping[str, object]) -> Call:
+def call_of(path: str, args: Sequence[object], kwargs: Mapping[str, object]) -> TaskCall:
     return _describe(importlib.import_module("django.utils.module_loading").import_string(path), *args, **kwargs)
 
 
-def _describe(task: Any, /, *args: object, **kwargs: object) -> Call:
-    return Call(UnitKind.TASK, task.module_path, functools.partial(task.call, *args, **kwargs), _DELIVERY)
+def _describe(task: Any, /, *args: object, **kwargs: object) -> TaskCall:
+    return TaskCall(UnitKind.TASK, task.module_path, functools.partial(task.call, *args, **kwargs), _DELIVERY)
 
 
 def _watch(outbox: Outbox, signals: Any) -> None:

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.event_loops import run_in_new_loop
-from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, TaskCall, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
@@ -44,12 +44,12 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def call_of(fields: Mapping[str, object]) -> Call:
+def call_of(fields: Mapping[str, object]) -> TaskCall:
     """Return the unit for the message with these fields."""
     return _call(importlib.import_module("dramatiq").get_broker().get_actor(fields["actor_name"]), fields)
 
 
-def _describe(actor: Any, /, *args: object, **kwargs: object) -> Call:
+def _describe(actor: Any, /, *args: object, **kwargs: object) -> TaskCall:
     fields: dict[str, object] = {"args": args, "kwargs": kwargs}
     message = _in_worker.get()
     if getattr(message, "actor_name", None) == actor.actor_name:
@@ -57,7 +57,7 @@ def _describe(actor: Any, /, *args: object, **kwargs: object) -> Call:
     return _call(actor, fields)
 
 
-def _call(actor: Any, fields: Mapping[str, object]) -> Call:
+def _call(actor: Any, fields: Mapping[str, object]) -> TaskCall:
     return QueuedCall(UnitKind.TASK, actor.actor_name, functools.partial(_deliver, actor, fields), _DELIVERY)
 
 

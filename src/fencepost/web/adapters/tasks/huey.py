@@ -11,7 +11,7 @@ from fencepost.base.heap import instances_of
 from fencepost.base.patching.attributes import patch_permanently, patched
 from fencepost.base.private import Library
 from fencepost.base.signatures import signature_of
-from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording, recording_method
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, TaskCall, recording, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
@@ -37,19 +37,19 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
-def call_of(queue: str, message: bytes) -> Call:
+def call_of(queue: str, message: bytes) -> TaskCall:
     hueys = instances_of(importlib.import_module("huey.api").Huey)
     huey = next(huey for huey in hueys if huey.name == queue)
     return _call_of_task(huey, huey.deserialize_task(message))
 
 
-def _call_of_task(huey: Any, task: Any) -> Call:
+def _call_of_task(huey: Any, task: Any) -> TaskCall:
     return QueuedCall(
         UnitKind.TASK, task.name, functools.partial(_deliver, huey, task, task.execute), _delivery_of(huey)
     )
 
 
-def _describe(wrapper: Any, /, *args: object, **kwargs: object) -> Call:
+def _describe(wrapper: Any, /, *args: object, **kwargs: object) -> TaskCall:
     def run(attempt: DeliveryAttempt) -> None:
         task = wrapper.task_class(args, kwargs, id=attempt.message.id)
         if wrapper.context and "task" in signature_of(wrapper.func).bind_partial(*args, **kwargs).arguments:

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from posix import urandom  # tests may replace `uuid.uuid4`
 from typing import Any, Protocol
 
-from fencepost.web.adapters.tasks.base import RETURNS, Call
+from fencepost.web.adapters.tasks.base import RETURNS, TaskCall
 from fencepost.web.data.obstacles import NotExamined
 from fencepost.web.data.units import Broker, Ending, Message, Outcome, Production, Reason, Unit
 
@@ -87,7 +87,7 @@ class DeliveryAttempt:
         return Message(self.message.id, pickled, is_delayed)
 
 
-class QueuedCall(Call):
+class QueuedCall(TaskCall):
     """A call whose ``run`` takes a ``DeliveryAttempt``. An exception is its outcome only in the last attempt."""
 
     def replay(self, production: Production) -> Outcome:

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.base.patching.attributes import patched
 from fencepost.base.private import Library
 from fencepost.web.adapters.event_loops import run_in_new_loop
-from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, Call, recording_method
+from fencepost.web.adapters.tasks.base import NO_UNIQUENESS, TaskCall, recording_method
 from fencepost.web.adapters.tasks.queues import DeliveryAttempt, Outbox, QueuedCall
 from fencepost.web.data.units import Delivery, Record, Retry, UnitKind
 
@@ -23,7 +23,7 @@ def hook(record: Record, module: Any) -> contextlib.AbstractContextManager[None]
     return recording_method(module.Job, "perform", _describe, record)
 
 
-def call_of(name: str, args: Sequence[object], kwargs: Mapping[str, object], **attributes: object) -> Call:
+def call_of(name: str, args: Sequence[object], kwargs: Mapping[str, object], **attributes: object) -> TaskCall:
     """Return the unit for an enqueued job.
 
     The job is a stand-in with the attributes of ``state_of``, since a real one needs a connection.
@@ -43,14 +43,14 @@ def _state_of(job: Any) -> dict[str, Any]:
     return {name: getattr(job, name) for name in names if hasattr(job, name)}
 
 
-def _describe(job: Any) -> Call | None:
+def _describe(job: Any) -> TaskCall | None:
     try:
         return _call(job)
     except importlib.import_module("rq.exceptions").DeserializationError:  # the job is about to fail for that
         return None
 
 
-def _call(job: Any) -> Call:
+def _call(job: Any) -> TaskCall:
     if job.retries_left:
         retry = Retry.AFTER_KILL
         rule = "RQ runs a job with Retry again if its worker is killed"

@@ -54,7 +54,7 @@ class Witness:
 
 
 @dataclass
-class Attempt:
+class SequenceOutcome:
     """The outcome of one sequence, including the breaches that it has shown."""
 
     known: tuple[KnownBreach, ...]
@@ -71,7 +71,7 @@ class Attempt:
     reuse_obstacle: str = ""
 
 
-class Attempts:
+class SequenceRunner:
     """Makes the attempts of one process, in a session that has been entered. This replaces the judge of its target."""
 
     def __init__(self, session: Session) -> None:
@@ -84,25 +84,25 @@ class Attempts:
     def _judge(self) -> QueueJudge:
         return judge_of(self._session.target)
 
-    def make(self, calls: Calls, known: tuple[KnownBreach, ...]) -> Attempt:
+    def make(self, calls: Calls, known: tuple[KnownBreach, ...]) -> SequenceOutcome:
         session = self._session
         if known != self._judge.known:
             session.target.model = replace(self._judge, known=known)
         session.trials = 0
         session.tested = Counter()
-        attempt = Attempt(known)
-        while not (attempt.reached or attempt.unrepeated):
-            self._try(calls, attempt)
-        return replace(attempt, sequences=session.trials, tested=session.tested, reuse_obstacle=session.reuse.obstacle)
+        outcome = SequenceOutcome(known)
+        while not (outcome.reached or outcome.unrepeated):
+            self._try(calls, outcome)
+        return replace(outcome, sequences=session.trials, tested=session.tested, reuse_obstacle=session.reuse.obstacle)
 
-    def _try(self, calls: Calls, attempt: Attempt) -> None:
-        """Add to the attempt where the calls lead, or else what they break."""
+    def _try(self, calls: Calls, outcome: SequenceOutcome) -> None:
+        """Add to the outcome where the calls lead, or else what they break."""
         session = self._session
         trials_before = session.trials
         tested_before = session.tested.copy()
         self._on_open_handles.append(calls)
         try:
-            attempt.reached, attempt.work = quickly(session, partial(self._make, calls))
+            outcome.reached, outcome.work = quickly(session, partial(self._make, calls))
         except Violation as suspicion:
             if suspicion.guarantee is None:
                 raise
@@ -111,12 +111,12 @@ class Attempts:
         else:
             return
         if violation:
-            self._learn(shortest(session, violation), attempt)
+            self._learn(shortest(session, violation), outcome)
         else:
             if session.reuse.is_allowed and self._fails_on_reused_handles():
                 session.reuse.note_failure()
             else:
-                attempt.unrepeated = seen
+                outcome.unrepeated = seen
             # The repetitions are no new evidence, and their number depends on which runner has made the sequence.
             session.trials = trials_before
             session.tested = tested_before
@@ -142,7 +142,7 @@ class Attempts:
         trial.check_final_state()
         return reached, sum(map(_work_of, operations_in(trial.steps)))
 
-    def _learn(self, violation: Violation, attempt: Attempt) -> None:
+    def _learn(self, violation: Violation, outcome: SequenceOutcome) -> None:
         """Keep the witness, and excuse its breach from now on."""
         judge = self._judge
         guarantee = violation.guarantee
@@ -152,7 +152,7 @@ class Attempts:
         is_known_bug = False
         if (plain := self._without_its_feature(guarantee, calls_of(body))) is not None:
             if general := repeated(self._session, plain):
-                self._learn(shortest(self._session, general), attempt)
+                self._learn(shortest(self._session, general), outcome)
                 return
             with judged_by(self._session.target, QueueJudge(self._terms)):
                 is_known_bug = repeated(self._session, plain) is not None
@@ -161,17 +161,17 @@ class Attempts:
         unfenced = _unfenced_role(guarantee, role_calls_in(judge, body))
         if not is_known_bug:
             role = unfenced or "".join([step.role.name for step in role_calls_in(judge, earlier)][-1:])
-            attempt.witnesses.append(Witness(guarantee, calls_of(body), judge.known, Unrepeated.of(violation), role))
+            outcome.witnesses.append(Witness(guarantee, calls_of(body), judge.known, Unrepeated.of(violation), role))
 
         trigger = (LATE + unfenced,) if unfenced else _trigger_in(judge, earlier)
         if sum(each.guarantee == guarantee for each in judge.known) >= MAX_TRIGGERS:
             trigger = ()
-        attempt.known = (*judge.known, KnownBreach(guarantee, trigger))
-        self._session.target.model = replace(judge, known=attempt.known)
+        outcome.known = (*judge.known, KnownBreach(guarantee, trigger))
+        self._session.target.model = replace(judge, known=outcome.known)
 
     def _without_its_feature(self, guarantee: Guarantee, calls: Calls) -> Calls | None:
         """A feature is blamed only for a bug that like calls without it do not show, too."""
-        owners = [feature for feature in features_of(self._terms.habits) if guarantee in feature.guarantees]
+        owners = [feature for feature in features_of(self._terms.behavior) if guarantee in feature.guarantees]
         plain = owners[0].without_it(calls) if owners else None
         return None if plain == calls else plain
 

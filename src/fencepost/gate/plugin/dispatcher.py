@@ -7,7 +7,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
 
 
-class Threads[T]:
+class Dispatcher[T]:
     """Runs functions in a pool, and hands their results to the main thread.
 
     That thread must not wait on the pool's futures. ``concurrent.futures.wait`` locks them one by one, and Ctrl-C can

@@ -57,7 +57,7 @@ class IdleRole(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Habits:
+class Behavior:
     """What ``fencepost.gate.queues.measurement`` has found out about a queue. The defaults stand in until then."""
 
     roles: tuple[str, ...]
@@ -104,7 +104,7 @@ class Habits:
     after_put: Calls = ()
     """The *recipe* for a new job: the calls after which it can be claimed."""
     after_plain_put: Calls | None = None
-    """The recipe for ``PLAIN_JOB``. None unless these habits also hold for such a job."""
+    """The recipe for ``PLAIN_JOB``. None unless this behavior also holds for such a job."""
     after_crash: Calls | None = None
     """The recipe for a job whose worker has died. None if no calls bring it back."""
     after_nack: Calls | None = None
