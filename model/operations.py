@@ -1,7 +1,7 @@
 """The operations of both programs, each declared once.
 
 The model check, the prefixes, the properties of transactions and arguments, the chaos experiments and the checks of
-Fencepost's engine all derive from these two tables. The guarantees hold each call to its declaration.
+``fencepost gate`` all derive from these two tables. The guarantees hold each call to its declaration.
 """
 
 import inspect

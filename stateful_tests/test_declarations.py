@@ -14,7 +14,7 @@ each_machine = pytest.mark.parametrize(
 def test_no_function_is_unchecked(programs, test):
     program = programs[test.target.name]
     if not program.target.is_shipped:
-        pytest.skip("somebody else's solution may have public helpers")
+        pytest.skip("another implementation may have public helpers")
     omissions.check_functions(program, test)
 
 

@@ -2,7 +2,7 @@
 
 In the journal mode DELETE, SQLite commits by deleting its journal, and does not wait for the deletion to reach the
 disk. Until somebody syncs the directory, a power loss can bring the journal back, and the next connection then rolls
-the transaction back. These tests put the journal back in just that case. The engine's ``power_cut`` tries many more
+the transaction back. These tests put the journal back in just that case. The technique ``power_cut`` tries many more
 states of the disk, in any journal mode, but no retry.
 """
 
@@ -74,7 +74,7 @@ def disk(path, monkeypatch):
 
 def shipped(programs, name):
     if not programs[name].target.is_shipped:
-        pytest.skip("the exercise promises nothing about a power loss; the engine warns of one")
+        pytest.skip("the contract promises nothing about a power loss; `fencepost gate` warns of one")
     if pragma_of(programs[name], "journal_mode") != "delete":
         pytest.skip("in this journal mode, SQLite itself waits until a commit is on the disk")
     return programs[name]

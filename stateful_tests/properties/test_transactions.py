@@ -42,7 +42,7 @@ def test_a_change_begins_with_the_write_lock_and_is_committed_at_once(operation)
 def test_the_rows_are_selected_and_changed_within_one_begin_immediate(operation):
     """Both exercises prescribe this, and it leaves no room for a race. A query may read as it likes."""
     if not operation.program.target.is_shipped:
-        pytest.skip("somebody else's solution may look before it locks; the rivals judge whether that is harmless")
+        pytest.skip("another implementation may look before it locks; the rivals judge whether that is harmless")
     is_writer = bool(each_change(type(operation.program.target), operation.name))
     tables = re.compile(rf"\b({'|'.join(operation.program.target.model.State._fields)})\b", re.IGNORECASE)
 

@@ -67,7 +67,7 @@ def _public_functions(program: Program) -> Iterator[str]:
 
 def _parameter_names(function: Callable[..., object]) -> list[str]:
     """Return the names of the parameters, without evaluating annotations, which may be meant only for type checkers."""
-    signature = inspect.signature(function, annotation_format=Format.STRING)  # noqa: TID251 - the engine may be absent
+    signature = inspect.signature(function, annotation_format=Format.STRING)  # noqa: TID251 - Fencepost may be absent
     return list(signature.parameters)
 
 

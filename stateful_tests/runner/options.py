@@ -9,10 +9,10 @@ from chaos.runner import DEFAULT_RESULTS
 
 DESCRIPTION = """
 The CI gate of worker.py and client.py. It runs the kept regression tests, the state machines, the model check, the
-chaos experiments and the properties, until one fails. Then it runs the engine, `fencepost gate`, with the same seed.
+chaos experiments and the properties, until one fails. Then it runs `fencepost gate` with the same seed.
 """
 EPILOG = """
-Other options go to the engine. With a FILE, or with an option that selects checks, such as -k, only the engine runs.
+Other options go to `fencepost gate`. With a FILE, or an option that selects checks, such as -k, only that runs.
 Exit status: 0 valid, 1 invalid, 2 unknown.
 """
 
@@ -27,15 +27,15 @@ def add_test_options(add: Callable[..., object]) -> None:
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
-    """Return the options. ``others`` has the words that only the engine knows."""
+    """Return the options. ``others`` has the words that only `fencepost gate` knows."""
     parser = argparse.ArgumentParser(
         prog="python -m stateful_tests", description=DESCRIPTION, epilog=EPILOG, allow_abbrev=False
     )
     add = parser.add_argument
     add_test_options(add)
     add("--seed", "--hypothesis-seed", type=int, metavar="N", help="repeat a run (default: a new seed)")
-    add("--strict", action="store_true", help="check the `should` clauses in any solution, as in the shipped ones")
-    add("-x", dest="exit_first", action="store_true", help="stop the engine at its first failure, too")
+    add("--strict", action="store_true", help="check the `should` clauses in any file, as in the shipped ones")
+    add("-x", dest="exit_first", action="store_true", help="stop `fencepost gate` at its first failure, too")
     add("-n", dest="jobs", type=int, metavar="N", help="processes (default: one per CPU)")
     options, others = parser.parse_known_args(words)
     options.others = others

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-STAND_IN = "import sys; print('engine:', *sys.argv[1:]); sys.exit({status})"
+STAND_IN = "import sys; print('fencepost gate:', *sys.argv[1:]); sys.exit({status})"
 Process = subprocess.CompletedProcess[str]
 
 
@@ -27,8 +27,8 @@ def work_in_a_copy(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("CI", raising=False)  # with it, pytest's summary repeats each whole message
 
 
-def copy_the_engine(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make the engine use the model and the contracts of the copy, which it reaches through symbolic links."""
+def link_fencepost(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make `fencepost gate` use the model and the contracts of the copy, which it reaches through symbolic links."""
     _copy_directories("src")
     monkeypatch.setenv("PYTHONPATH", str(Path("src").resolve()))
 
@@ -69,10 +69,10 @@ def gate(*arguments: str) -> Process:
     return run(sys.executable, "-m", "stateful_tests", *arguments)
 
 
-def replace_engine(status: int = 0, program: str = STAND_IN) -> None:
-    """The engine takes long, so most tests replace it with a program that prints its arguments."""
+def replace_fencepost_gate(status: int = 0, program: str = STAND_IN) -> None:
+    """`fencepost gate` takes long, so most tests replace it with a program that prints its arguments."""
     command = '"-P", "-m", "fencepost", "gate"'
-    edit("stateful_tests/runner/engine.py", command, f'"-c", {program.format(status=status)!r}')
+    edit("stateful_tests/runner/fencepost_gate.py", command, f'"-c", {program.format(status=status)!r}')
 
 
 def some_tests(*arguments: str) -> Process:

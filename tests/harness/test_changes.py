@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness import changes
-from tests.harness.project import copy_the_engine, edit, gate, paste, run, some_tests, work_in_a_copy
+from tests.harness.project import edit, gate, link_fencepost, paste, run, some_tests, work_in_a_copy
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -20,7 +20,7 @@ MODEL_TRUSTS_THE_OWNER = ("ticket_of(job) == ticket", "(job.id, job.owner) == (t
 @pytest.fixture(autouse=True)
 def _work_in_a_copy(tmp_path, monkeypatch):
     work_in_a_copy(tmp_path, monkeypatch)
-    copy_the_engine(monkeypatch)
+    link_fencepost(monkeypatch)
 
 
 def whole_gate():
@@ -53,7 +53,7 @@ def test_a_mistake_in_both_the_code_and_its_model_is_shown_kept_as_a_test_and_fi
     assert some_tests("stateful_tests/regressions").returncode == 0
 
 
-def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_the_engine():
+def test_a_release_a_query_and_a_cancel_pass_and_get_the_checks_of_fencepost():
     changes.add_release()
     changes.add_query()
     changes.add_cancel()
@@ -76,7 +76,7 @@ def test_operations_that_take_and_return_lists_of_tickets_are_checked():
 
 
 @pytest.mark.parametrize("seed", ["1", "3"], ids=["among the random calls", "missed by the random calls"])
-def test_the_engine_finds_that_a_power_loss_undoes_a_new_operation(seed):
+def test_fencepost_gate_finds_that_a_power_loss_undoes_a_new_operation(seed):
     changes.add_release()
     edit("worker.py", "    if directory:\n", '    if directory and body.__name__ != "hand_back":\n')
     red = gate("worker.py", "--strict", "-k", "power_cut", "--seed", seed)
@@ -84,7 +84,7 @@ def test_the_engine_finds_that_a_power_loss_undoes_a_new_operation(seed):
     assert re.search(r"power loss.*release\(", red.stdout)
 
 
-def test_the_engine_finds_a_race_in_a_new_operation():
+def test_fencepost_gate_finds_a_race_in_a_new_operation():
     changes.add_release()
     unlocked = "is_held = _row(con, _HELD, held)\n\n    def hand_back():\n        if not is_held:"
     edit("worker.py", "def hand_back():\n        if not _row(con, _HELD, held):", unlocked)
@@ -150,7 +150,7 @@ def test_the_whole_gate_passes_with_a_heartbeat_a_payload_and_a_longer_deadline(
     assert whole_gate().returncode == 0
 
 
-def test_a_payload_that_is_not_validated_may_be_a_dict_in_the_engine():
+def test_a_payload_that_is_not_validated_may_be_a_dict_in_fencepost_gate():
     changes.follow("A payload")
     edit("model/arguments.py", '"payload", Kind.JSON', '"payload", None')
     assert gate("worker.py", "-k", "replay or kill[enqueue]", "--effort", "0.1").returncode == 0

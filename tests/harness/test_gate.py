@@ -22,7 +22,7 @@ from tests.harness.project import (
     edit,
     gate,
     paste,
-    replace_engine,
+    replace_fencepost_gate,
     run,
     some_tests,
     work_in_a_copy,
@@ -77,13 +77,14 @@ def replace_stateful_tests(source):
     Path("stateful_tests/test_it.py").write_text(source)
 
 
-def engine_arguments(process):
-    return re.search(r"^engine:(.*)", process.stdout, re.MULTILINE)[1].split()
+def arguments_of_fencepost(process):
+    return re.search(r"^fencepost gate:(.*)", process.stdout, re.MULTILINE)[1].split()
 
 
-def readme_lines():
-    """Return the output that the README shows for a failed gate."""
-    block = re.search(r"^```text\n(seed .*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)[1]
+def tutorial_lines():
+    """Return the output that the tutorial shows for a failed gate."""
+    page = (ROOT / "docs/lease-queue.md").read_text()
+    block = re.search(r"^```text\n(seed .*?)^```", page, re.MULTILINE | re.DOTALL)[1]
     return [line for line in block.replace(".tox/gate/bin/python", sys.executable).splitlines() if line != "..."]
 
 
@@ -96,7 +97,7 @@ def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     lines = red.stdout.splitlines()
     assert (red.returncode, lines[-1]) == (1, "verdict: invalid")
     assert len(lines) <= 60
-    assert [line for line in readme_lines() if line not in lines] == []
+    assert [line for line in tutorial_lines() if line not in lines] == []
     assert 'claim()["id"] is "7"' in Path("fencepost-results/gate.log").read_text()
 
     again = paste(red.stdout, "reproduce")
@@ -114,25 +115,25 @@ def test_a_bug_is_shown_reproduced_kept_as_a_test_and_fixed():
     shutil.copy(ROOT / "worker.py", ".")
     assert run(*kept, "--worker", "broken.py").returncode == 1
     assert paste(red.stdout, "reproduce").returncode == 0
-    replace_engine()
+    replace_fencepost_gate()
     green = gate("--seed", "1", "--worker", "worker.py")
     assert green.returncode == 0
     assert "worker.py: 107 situations, and " in green.stdout
     assert "model/worker.py: 9,686 states" in green.stdout
 
 
-def test_a_new_seed_reaches_each_process_and_the_engine():
-    replace_engine()
+def test_a_new_seed_reaches_each_process_and_fencepost_gate():
+    replace_fencepost_gate()
     replace_stateful_tests(PROBE)
     process = gate("-n", "2", "--results", "out")
     seed = re.match(r"seed (\d+) ", process.stdout)[1]
     assert process.returncode == 0
     assert {file.name for file in Path().glob("seed *")} == {f"seed {seed} on gw0", f"seed {seed} on gw1"}
-    assert {f"--seed={seed}", "--results=out"} <= set(engine_arguments(process))
+    assert {f"--seed={seed}", "--results=out"} <= set(arguments_of_fencepost(process))
 
 
 def test_the_settings_of_the_project_apply_to_the_harness_too():
-    replace_engine()
+    replace_fencepost_gate()
     replace_stateful_tests(PROBE)
     edit("pyproject.toml", "[tool.fencepost]\n", '[tool.fencepost]\nseed = 77\nresults = "out"\n')
     assert gate("-n1").returncode == 0
@@ -154,7 +155,7 @@ def test_a_failed_experiment_keeps_its_database_and_can_be_repeated():
 
 @pytest.mark.slow
 def test_the_first_failure_stops_the_gate_and_a_kill_is_kept_as_a_test():
-    replace_engine()
+    replace_fencepost_gate()
     edit("worker.py", *EARLY_AUDIT)
     earlier_verdict = Path("fencepost-results/verdict.json")
     earlier_verdict.parent.mkdir()
@@ -164,7 +165,7 @@ def test_the_first_failure_stops_the_gate_and_a_kill_is_kept_as_a_test():
     assert (red.returncode, red.stdout.splitlines()[-1]) == (1, "verdict: invalid")
     assert 'note="why")  # SIGKILL at after-audit\n' in red.stdout
     assert "\n1 failed in " in red.stdout  # the state machine, before the model check
-    assert "engine:" not in red.stdout
+    assert "fencepost gate:" not in red.stdout
 
     paste(red.stdout, "keep as a regression test")
     assert re.search(r"^reproduce: .* stateful_tests/regressions/", gate().stdout, re.MULTILINE)
@@ -184,7 +185,7 @@ def test_a_verdict_that_is_not_fenceposts_is_left_alone():
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_an_operation_is_added_as_the_manual_says():
-    replace_engine()
+    replace_fencepost_gate()
     add_heartbeat("worker.py")
     unchecked = gate("--worker", "worker.py")
     assert unchecked.returncode == 1
@@ -296,12 +297,12 @@ def test_the_statistics_of_hypothesis_show_the_situations():
         ("--worker=worker_postgres.py", "worker_postgres.py uses a database server", True),
     ],
 )
-def test_some_arguments_run_only_the_engine(arguments, reason, is_strict):
-    replace_engine(status=2)
+def test_some_arguments_run_only_fencepost_gate(arguments, reason, is_strict):
+    replace_fencepost_gate(status=2)
     process = gate(*arguments.split(), "--hypothesis-seed=7")
     assert process.returncode == 2
-    assert f"{reason}, so only the engine runs" in process.stdout.splitlines()[0]
-    assert engine_arguments(process) == ["--seed=7", *arguments.split(), *["--strict"] * is_strict]
+    assert f"{reason}, so only `fencepost gate` runs" in process.stdout.splitlines()[0]
+    assert arguments_of_fencepost(process) == ["--seed=7", *arguments.split(), *["--strict"] * is_strict]
 
 
 @pytest.mark.parametrize(
@@ -320,7 +321,7 @@ def test_bad_input_is_refused_before_any_test_runs(arguments, message):
     assert "repeats this run" not in process.stdout
 
 
-def test_widen_is_refused_if_only_the_engine_runs():
+def test_widen_is_refused_if_only_fencepost_gate_runs():
     process = gate("worker.py", "--widen", "1")
     assert process.returncode == 2
     assert "error: --widen is for the harness" in process.stdout
@@ -328,16 +329,18 @@ def test_widen_is_refused_if_only_the_engine_runs():
 
 @pytest.mark.essential
 def test_with_block_network_a_solution_never_runs_outside_the_guard():
-    replace_engine()
+    replace_fencepost_gate()
     Path("mine.py").write_text("open('imported', 'w').close()")
     process = gate("--worker", "mine.py", "--block-network")
     assert not Path("imported").exists()
-    assert process.stdout.startswith("note: the harness cannot block the network, so only the engine runs\nengine: ")
+    assert process.stdout.startswith(
+        "note: the harness cannot block the network, so only `fencepost gate` runs\nfencepost gate: "
+    )
 
 
 @pytest.mark.slow
 def test_a_kept_regression_test_runs_whatever_its_name():
-    replace_engine()
+    replace_fencepost_gate()
     replace_stateful_tests(PROBE)
     Path("stateful_tests/regressions/test_mine.py").write_text("def test_event_from_a_worker(client): assert 1 == 2")
     process = gate("--client", "client.py")
@@ -357,7 +360,7 @@ def test_a_file_that_opens_no_database_is_one_failure():
     [("--seed 7", 1), ("--client client.py -x", 1), ("--client mine.py", 0), ("--client mine.py --strict", 1)],
 )
 def test_a_should_clause_fails_the_shipped_files_and_a_strict_gate(arguments, status):
-    replace_engine()
+    replace_fencepost_gate()
     shutil.copy("client.py", "mine.py")
     replace_stateful_tests(f"{PROBE}\n@pytest.mark.should\ndef test_advice_for_the_client(): assert False")
     assert gate(*arguments.split()).returncode == status
@@ -379,26 +382,26 @@ def test_a_commit_that_a_power_loss_undoes_is_only_a_warning_in_another_solution
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("file", "effort", "of_the_engine", "sequences", "left_out"),
+    ("file", "effort", "of_fencepost", "sequences", "left_out"),
     [
         ("client.py", 0.5, 0.1, 15, {"interleave", "clauses"}),
         ("client.py", 5, 1, 150, {"clauses"}),
         ("mine.py", 2, 2.0, 60, set()),
     ],
 )
-def test_the_effort_scales_both_the_harness_and_the_engine(file, effort, of_the_engine, sequences, left_out):
-    replace_engine()
+def test_the_effort_scales_both_the_harness_and_fencepost_gate(file, effort, of_fencepost, sequences, left_out):
+    replace_fencepost_gate()
     shutil.copy("client.py", "mine.py")
     imports = "from stateful_tests.cases.effort import examples"
     replace_stateful_tests(f"{imports}\ndef test_it(): assert examples(30).max_examples == {sequences}")
     process = gate("--client", file, "--effort", str(effort))
     assert process.returncode == 0
-    assert re.findall(r"--effort=(\S+)", process.stdout)[-1] == str(of_the_engine)
+    assert re.findall(r"--effort=(\S+)", process.stdout)[-1] == str(of_fencepost)
     assert set(re.findall(r"--deselect=client.py::(\w+)", process.stdout)) == left_out
 
 
 @pytest.mark.slow
-def test_after_the_harness_the_engine_runs_only_the_clauses_that_the_harness_does_not_check():
+def test_after_the_harness_fencepost_gate_runs_only_the_clauses_that_the_harness_does_not_check():
     replace_stateful_tests("def test_it(): pass")
     edit("worker.py", 'if name in ("", ":memory:"):', "if False:")
     edit("worker.py", '"ttl_ms": (1, 60_000)', '"ttl_ms": (1, 70_000)')
@@ -421,7 +424,7 @@ def test_after_the_harness_the_engine_runs_only_the_clauses_that_the_harness_doe
     ids=["import", "no tests", "exit", "hang", "many"],
 )
 def test_however_the_tests_fail_the_gate_fails(source, message):
-    replace_engine()
+    replace_fencepost_gate()
     replace_stateful_tests(source)
     edit("stateful_tests/runner/harness.py", "HANG_TIMEOUT_S = 600", "HANG_TIMEOUT_S = 5")
     process = gate("--client", "client.py")

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from chaos.targets import PROJECT_ROOT, Worker
-from fencepost.gate.exercises.model import operations as operations_of_engine
+from fencepost.gate.exercises.model import operations as operations_of_fencepost
 from fencepost.gate.exercises.worker_model import Queue
 from fencepost.model.explore import InvariantViolated, StateSpace
 from model import arguments as arg
@@ -471,8 +471,8 @@ def test_the_state_machine_checks_the_guarantees(monkeypatch):
         test_worker.TestLeaseQueue().run_machine(Program.load(Worker.shipped()), Tally())
 
 
-def test_the_engine_checks_the_guarantees(monkeypatch):
-    operations = operations_of_engine.OPERATIONS
+def test_fencepost_gate_checks_the_guarantees(monkeypatch):
+    operations = operations_of_fencepost.OPERATIONS
     monkeypatch.setitem(operations, "redrive", altered("redrive", without_audit, operations))
     with pytest.raises(InvariantViolated, match="each redrive is audited"):
         StateSpace(Queue())

@@ -1,4 +1,4 @@
-"""Run the mutation tests on the harness alone: the tests in ``stateful_tests``, with one seed and without the engine.
+"""Run the mutation tests on the harness alone: the tests in ``stateful_tests``, with one seed.
 
 The gate leaves out the programs of a contract that the harness makes needless. So the harness must find each mutant
 that one of those has found, and must pass each correct implementation. A mutant takes the place of the shipped file.
@@ -21,7 +21,7 @@ import pytest
 from hypothesis import Phase, settings
 
 from chaos.targets import Client, Worker
-from stateful_tests.runner.engine import clauses_of_the_harness
+from stateful_tests.runner.fencepost_gate import clauses_of_the_harness
 from tests.mutation.corpus import EXERCISES, PROJECT_ROOT, Expectation, Implementation, implementations
 from tests.mutation.record import load_record
 
@@ -30,7 +30,7 @@ TEST_TIMEOUT_S = 120  # a mutant may hang
 CORRECT = "correct"
 NEEDS_THE_HARNESS = "needed"
 OTHER = "other"
-"""A mutant that is left to the engine."""
+"""A mutant that is left to `fencepost gate`."""
 UP_TO_THE_OWNER = "client: the journal is a WAL"
 """The contract advises against this, but the gate takes the journal mode from the shipped file."""
 

@@ -58,7 +58,7 @@ class TablesNotWritable:
     message: str
 
     def headline(self) -> str:
-        return f"another connection cannot write to the solution's tables: {self.message}"
+        return f"another connection cannot write to the implementation's tables: {self.message}"
 
 
 @dataclass(frozen=True)

@@ -73,7 +73,9 @@ class Confirmer:
         if draft is None:
             return _with_verdict(result, _Verdict([], Reproduction.NOT_RUN, "the steps that led here are unknown"))
         if check.solution:  # as in the mutation tests, which need only the status and must stay fast
-            return _with_verdict(result, _Verdict(draft.lines, Reproduction.NOT_RUN, "it imports another solution"))
+            return _with_verdict(
+                result, _Verdict(draft.lines, Reproduction.NOT_RUN, "it imports another implementation")
+            )
         if draft not in self._verdicts:
             self._verdicts[draft] = self._best_verdict(draft, check)
         verdict = self._verdicts[draft]

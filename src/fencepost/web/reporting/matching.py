@@ -175,8 +175,8 @@ class Matching:
         """Return the keys that this release gives to the findings of a legacy entry."""
         own = {key for key, findings in self.found.items() if any(names_endpoint_of(entry, each) for each in findings)}
 
-        # The place used to be a shared helper such as `Order.save`, and is now each view that calls the helper. The
-        # entry has accepted all of those views, but names the endpoints of only one. So it applies to all, until that
+        # The entry's place may be a shared helper such as `Order.save`, while a finding's is the view that calls it.
+        # The entry has accepted all such views, but names the endpoints of only one. So it applies to all, until that
         # one is known to be fixed.
         findings = self._reach.results.findings
         heirs = {key_of(each, self._root) for each in findings if entry.key in former_keys_of(each, self._root)}
