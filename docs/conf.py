@@ -20,7 +20,7 @@ toc_object_entries_show_parents = "hide"
 nitpick_ignore_regex = [
     ("py:class", r"(asyncio|collections\.abc|contextlib|os|pathlib)\.\w[\w.]*"),
     # These pages are not a part of the site, so a link to one shows only its path.
-    ("myst", r".*(benchmarks/README|CONTRIBUTING)"),
+    ("myst", r".*(benchmarks/README|examples/fastapi)"),
     # These internal types occur in public signatures.
     ("py:class", r"fencepost\.base\.declarations\.DeclaredEffect|FunctionT"),
     ("py:class", r"fencepost\.findings\.diagnostics\.Diagnostic"),

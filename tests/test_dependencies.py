@@ -40,9 +40,9 @@ def test_the_package_imports_what_it_declares():
     assert required - imported == {"pytest_xdist"}  # users pass -n to pytest, which loads it
 
 
-@pytest.mark.parametrize("name", ["check-files", "race", "web", "web-sqlalchemy"])
+@pytest.mark.parametrize("name", ["docs/check-files.md", "docs/race.md", "docs/web.md", "examples/fastapi.md"])
 def test_a_page_tells_the_reader_to_install_what_its_examples_import(name):
-    page = (ROOT / "docs" / f"{name}.md").read_text()
+    page = (ROOT / name).read_text().partition("\n## Your own")[0]  # what follows is for the reader's own libraries
     requirements = list(PROJECT["dependencies"])
     for argument in shlex.split(" ".join(INSTALL_COMMAND.findall(page))):
         own = OWN_EXTRA.fullmatch(argument)

@@ -1,4 +1,4 @@
-"""The documentation shows what its commands really print. Run this file as a script to update the pages."""
+"""The documentation shows what its commands really print. ``python -m tests.test_docs`` updates the pages."""
 
 import os
 import pkgutil
@@ -17,10 +17,11 @@ from fencepost.model.queues.guarantees import GUARANTEES
 from tests.progress import PROGRESS_LINE
 
 ROOT = Path(__file__).parents[1]
-PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
+PAGES = ["README.md", "examples/fastapi.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
 FIRST_PAGES = ["docs/check-files.md", "docs/race.md", "docs/web.md"]
 """A new user starts with these, so they are checked even without the slow tests."""
 PAGES_WITHOUT_COMMANDS = [
+    "ARCHITECTURE.md",
     "CHANGELOG.md",
     "CONTRIBUTING.md",
     "benchmarks/README.md",
@@ -130,15 +131,18 @@ def test_commands_print_what_the_page_shows(page, tmp_path):
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
 
 
-@pytest.mark.parametrize(
-    ("start", "page"),
-    [("error[", "docs/web.md"), ("seed ", "docs/lease-queue.md"), ("stateDiagram", "docs/lease-queue.md")],
-)
-def test_the_readme_shows_the_output_of_the_tutorials(start, page):
-    """The tests in ``tests/harness`` compare the blocks about the lease queue with the real output."""
+def test_the_readme_shows_the_output_of_the_tutorial():
     blocks = CODE_BLOCK.finditer((ROOT / "README.md").read_text())
-    (output,) = [block["text"] for block in blocks if block["text"].startswith(start)]
-    assert output in (ROOT / page).read_text()
+    (output,) = [block["text"] for block in blocks if block["language"] == "text"]
+    assert output in (ROOT / "docs/web.md").read_text()
+
+
+def test_the_readme_and_the_index_offer_the_same_ways_in():
+    def table(page):
+        rows = re.search(r"^\| If you have .*?\n\n", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)[0]
+        return re.sub(r"\[(.*?)\]\(.*?\)", r"\1", rows)
+
+    assert table("README.md") == table("docs/index.md")
 
 
 @pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])

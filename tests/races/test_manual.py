@@ -11,8 +11,7 @@ from tests.races.suites import run_pytest
 
 pytestmark = pytest.mark.slow
 
-DOCS = Path(__file__).parents[2] / "docs"
-PAGE = "".join((DOCS / name).read_text(encoding="utf-8") for name in ("race.md", "race-reference.md"))
+PAGE = (Path(__file__).parents[2] / "docs" / "race.md").read_text(encoding="utf-8")
 FILES = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 
 SETTINGS = """

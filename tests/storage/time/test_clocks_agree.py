@@ -8,7 +8,7 @@ import pytest
 from fencepost.gate.runner import Runner, Status
 
 EFFORTS = {"interleave": 0.2}  # each stage still runs, but the full effort takes a minute for each lock
-GUIDE = (Path(__file__).parents[3] / "docs" / "models.md").read_text(encoding="utf-8")
+GUIDE = (Path(__file__).parents[3] / "docs" / "recipes.md").read_text(encoding="utf-8")
 LOCK_MODEL = GUIDE.partition("class Lock(Model)")[2].partition("def open")[0]
 
 EXPIRING_LOCK = """
