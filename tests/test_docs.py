@@ -59,7 +59,8 @@ def regenerate(page, directory, effort_if_valid=1):
     it or, if there is none, the first version below it. A block that shows the verdict ``valid`` runs with
     ``effort_if_valid``, since it has no bug to find.
     """
-    if any("examples/" in command for command in COMMAND_LINE.findall(page)):  # otherwise pytest would collect them
+    # The examples are linked only if a command needs them, because a page's bare `pytest` would collect their tests.
+    if any("examples/" in command for command in COMMAND_LINE.findall(page)):
         (directory / "examples").symlink_to(ROOT / "examples")
     for block in reversed(list(CODE_BLOCK.finditer(page))):
         save_if_file(block, directory)
