@@ -77,12 +77,31 @@ def test_another_port_is_tried_if_the_first_is_taken(server, tmp_path, resources
     assert second.url.port != server.url.port
 
 
+def files_of_libfaketime(server):
+    return list(Path("/dev/shm").glob(f"*faketime_*_{server.process.pid}"))  # noqa: S108 - libfaketime's choice
+
+
 def test_a_killed_server_leaves_no_files_of_libfaketime(tmp_path, resources):
     faketime = Faketime(provide_libfaketime(resources), tmp_path, VirtualClock())
     server = OwnRedisServer(tmp_path, resources, faketime)
     server.process.stop()
     assert server.clock is not None
-    assert list(Path("/dev/shm").glob(f"*faketime_*_{server.process.pid}")) == []  # noqa: S108 - libfaketime's choice
+    assert files_of_libfaketime(server) == []
+
+
+def test_an_interrupted_start_leaves_no_files_of_libfaketime(tmp_path, resources):
+    started = []
+
+    class Interrupted(OwnRedisServer):
+        def _connect(self):
+            super()._connect().close()
+            assert files_of_libfaketime(self)
+            started.append(self)
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        Interrupted(tmp_path, resources, Faketime(provide_libfaketime(resources), tmp_path, VirtualClock()))
+    assert files_of_libfaketime(*started) == []
 
 
 def test_an_expired_key_is_back_after_restoring_an_earlier_time(tmp_path, resources):

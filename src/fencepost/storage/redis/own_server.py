@@ -113,7 +113,13 @@ class OwnRedisServer:
             stop_signal=signal.SIGKILL,
             environment=self._faketime.environment() if self._faketime else {},
         )
-        self.admin = connect_when_ready(self._connect, (OSError, RedisError), self.process)
+        try:
+            self.admin = connect_when_ready(self._connect, (OSError, RedisError), self.process)
+        except BaseException:
+            self.process.stop()  # first, since it may not have created the files yet
+            raise
+        finally:
+            remove_shared_memory(self.process.pid)
         self._resources.callback(self.admin.close)
 
         # The server caches its time, so asking for it would not show whether the clock can be set. Check instead
@@ -121,7 +127,6 @@ class OwnRedisServer:
         self.clock = None
         if self._faketime is not None and self._faketime.is_loaded_by(self.process.pid):
             self.clock = self._faketime.clock
-        remove_shared_memory(self.process.pid)
 
     def _connect(self) -> AdminConnection:
         connection = AdminConnection(self.url)
