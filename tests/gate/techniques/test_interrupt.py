@@ -79,11 +79,49 @@ def names(path): return json.loads(path.read_text()) if path.exists() else []
 def add(path, name="a"): path.write_text(json.dumps([*names(path), name]))
 """
 
+# The code under test calls no C function while the file is open, and the library has opened it for reading before.
+WRITES_THROUGH_A_LIBRARY = """
+import json, os
 
-def test_a_file_that_pathlib_has_truncated_stays_empty(tmp_path):
-    result = check_source(tmp_path, WRITES_THROUGH_PATHLIB, Check("interrupt", "add"))
+_library = {"__name__": "library"}
+exec("def open_file(path, mode): return open(path, mode)", _library)
+
+def open(path): return path
+
+def names(path):
+    if not os.path.exists(path):
+        return []
+    with _library["open_file"](path, "r") as file:
+        return json.load(file)
+
+def add(path, name="a"):
+    updated = [*names(path), name]
+    with _library["open_file"](path, "w") as file:
+        json.dump(updated, file)
+"""
+
+REPLACES_ATOMICALLY = """
+import json, os, pathlib, tempfile
+
+def open(path): return pathlib.Path(path)
+def names(path): return json.loads(path.read_text()) if path.exists() else []
+
+def add(path, name="a"):
+    with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
+        json.dump([*names(path), name], file)
+    os.replace(file.name, path)
+"""
+
+
+@pytest.mark.parametrize("source", [WRITES_THROUGH_PATHLIB, WRITES_THROUGH_A_LIBRARY], ids=["pathlib", "library"])
+def test_a_file_that_other_code_has_truncated_stays_empty(source, tmp_path):
+    result = check_source(tmp_path, source, Check("interrupt", "add"))
     assert result.status is Status.FAILED
     assert "JSONDecodeError" in run_reproducer(tmp_path, result).stderr
+
+
+def test_a_temporary_file_that_is_left_behind_does_no_harm(tmp_path):
+    assert_passed(check_source(tmp_path, REPLACES_ATOMICALLY, Check("interrupt", "add")))
 
 
 def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):

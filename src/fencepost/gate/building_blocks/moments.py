@@ -30,8 +30,6 @@ INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
 DRIVERS = {"pg8000", "psycopg", "psycopg2"}
 """A check file imports these, but they are not the code under test."""
-FILE_OPENERS = {"bz2", "codecs", "gzip", "lzma", "pathlib", "shutil", "tarfile", "zipfile"}
-"""If one of these opens a file for the code under test, that counts as if the code had called ``open`` itself."""
 
 
 @dataclass(frozen=True)
@@ -67,13 +65,13 @@ class Moment:
         return matches
 
 
-def moments_of(
-    session: Session, scenario: Scenario, *, with_file_opens: bool = False, skips_frameworks: bool = False
-) -> list[Moment]:
+def moments_of(session: Session, scenario: Scenario, *, skips_frameworks: bool = False) -> list[Moment]:
     """Make the call of a scenario, and return its moments.
 
-    Two kinds of return count: from a driver's call to the storage, and from a C function that the target's code called.
-    ``with_file_opens`` adds each opening of a file, for code that leaves that to another library.
+    Two kinds of return count: from an access to the storage, and from a C function that the target's code called.
+    Opening a file is such an access, whoever does it. For example, ``with fs.open(path, "w") as f: json.dump(data, f)``
+    calls no C function itself while the file is empty.
+
     ``skips_frameworks`` leaves out the hundreds within a framework, except where it manages connections.
     """
     moments = []
@@ -84,10 +82,7 @@ def moments_of(
         if _package_of(caller) not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
-            opens_file = function.__name__ == "open"
-            while opens_file and _package_of(caller) in FILE_OPENERS and caller.f_back:
-                caller = caller.f_back
-            if session.storage.is_driver_return(function) or (with_file_opens and opens_file):
+            if function.__name__ == "open" or session.storage.is_driver_return(function):
                 moments.append(Moment(at, location=None))
             elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))

@@ -71,7 +71,7 @@ def end_forks_during_call(context: CheckContext, scenario: Scenario, exit_handle
 
 def _choose_moments(context: CheckContext, scenario: Scenario) -> list[Moment]:
     """Return each moment that follows an access to the storage, where a lock matters, and a few of the others."""
-    moments = moments_of(context.session, scenario, with_file_opens=True)
+    moments = moments_of(context.session, scenario)
     others = [moment for moment in moments if moment.location]
     chosen = context.random.sample(others, min(len(others), MAX_OTHER_MOMENTS))
     return [moment for moment in moments if moment.location is None or moment in chosen]

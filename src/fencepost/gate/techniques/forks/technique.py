@@ -77,7 +77,7 @@ class Forks(Technique):
                     _race_with_forks(context, scenario, [None] * RACES_PER_SCENARIO)
             elif context.part == IN_THE_MIDDLE:
                 for scenario in context.short_scenarios(MAX_SCENARIOS):
-                    _race_with_forks(context, scenario, moments_of(session, scenario, with_file_opens=True))
+                    _race_with_forks(context, scenario, moments_of(session, scenario))
             elif context.part == EXIT_IN_THE_MIDDLE:
                 for scenario in context.short_scenarios(MAX_SCENARIOS):
                     context.count_fault(scenario.call, FORKS, end_forks_during_call(context, scenario, exit_handlers))
