@@ -82,7 +82,8 @@ def moments_of(session: Session, scenario: Scenario, *, skips_frameworks: bool =
         if _package_of(caller) not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
-            if function.__name__ == "open" or session.storage.is_driver_return(function):
+            opens_file = function.__name__ == "open"  # the built-in function, and ``os.open``
+            if opens_file or session.storage.is_driver_return(function):
                 moments.append(Moment(at, location=None))
             elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))

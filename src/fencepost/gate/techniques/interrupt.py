@@ -1,8 +1,8 @@
 """Delivers Ctrl-C in the middle of a call, which the program catches. Also SIGTERM, if the target has a handler for it.
 
-The signal arrives after each response of the storage, and once at each other point in the target's own code where
-Python can run a signal handler. A call that still returns must have taken effect; an interrupted one may or may not
-have. No lock may stay behind, and the next write on the same handle must not be lost.
+The signal arrives after each response of the storage, after each opening of a file, and once at each other point in the
+target's own code where Python can run a signal handler. A call that still returns must have taken effect; an
+interrupted one may or may not have. No lock may stay behind, and the next write on the same handle must not be lost.
 
 The user cannot fix a weakness of a framework, so the check continues after one, and reports it only if it finds nothing
 else.

@@ -116,7 +116,7 @@ class OwnRedisServer:
         try:
             self.admin = connect_when_ready(self._connect, (OSError, RedisError), self.process)
         except BaseException:
-            self.process.stop()  # first, since it may not have created the files yet
+            self.process.stop()  # a running server could create the files of libfaketime after their removal below
             raise
         finally:
             remove_shared_memory(self.process.pid)
