@@ -39,6 +39,7 @@ COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 BLANK_LINE_AFTER_PROGRESS = re.compile(r"\n\n(?==+ fencepost =+$)", re.MULTILINE)  # a quick run prints no progress
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules in ).*")  # how many are complete depends on the effort
+LONG_DURATION = re.compile(r"(?<=0s) \(0:0:0\)")  # pytest repeats a duration of a minute or more in this form
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\((?P<path>[^)#:]*)(?:#(?P<anchor>[^)]+))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
@@ -109,6 +110,7 @@ def normalized_lines(page):
     text = BLANK_LINE_AFTER_PROGRESS.sub("\n", text)
     text = OPTIONAL_COUNTER.sub("", text)
     text = EXPLORED_RACES.sub("", text)
+    text = LONG_DURATION.sub("", text)
     text = COUNTED_PHRASE.sub(lambda phrase: re.sub(r"s\b", "", phrase[0]), text)
     return text.splitlines()
 
@@ -130,6 +132,10 @@ PAGES_WITH_COMMANDS = [page for page in PAGES if "```console" in (ROOT / page).r
 def test_commands_print_what_the_page_shows(page, tmp_path):
     text = (ROOT / page).read_text()
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
+
+
+def test_a_slow_run_of_pytest_matches_a_quick_one():
+    assert normalized_lines("2 passed in 65.21s (0:01:05)") == normalized_lines("2 passed in 16.37s")
 
 
 def test_the_readme_shows_the_output_of_the_tutorial():
