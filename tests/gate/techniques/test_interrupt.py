@@ -100,6 +100,82 @@ def add(path, name="a"):
         json.dump(updated, file)
 """
 
+TRUNCATES_IN_PLACE = """
+import pathlib
+
+def open(path):
+    pathlib.Path(path).touch()
+    return pathlib.Path(path)
+
+def names(path): return path.read_text().split()
+
+def add(path, name="a"):
+    with path.open("r+") as file:
+        old = file.read()
+        file.seek(0)
+        file.truncate()
+        file.write(old + name + " ")
+"""
+
+DELETES_THROUGH_PATHLIB = """
+import json, os, pathlib, tempfile
+
+def open(path): return pathlib.Path(path)
+def names(path): return json.loads(path.read_text()) if path.exists() else []
+
+def add(path, name="a"):
+    with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
+        json.dump([*names(path), name], file)
+    path.unlink(missing_ok=True)
+    os.rename(file.name, path)
+"""
+
+DELETES_THROUGH_SHUTIL = """
+import json, pathlib, shutil, tempfile
+
+def open(path): return pathlib.Path(path)
+def names(path): return json.loads((path / "names").read_text()) if (path / "names").exists() else []
+
+def add(path, name="a"):
+    new = pathlib.Path(tempfile.mkdtemp(dir=path.parent))
+    (new / "names").write_text(json.dumps([*names(path), name]))
+    shutil.rmtree(path, ignore_errors=True)
+    new.rename(path)
+"""
+
+# ``json.dump`` writes a line in several pieces, and leaving the block flushes those that it has written.
+APPENDS_IN_PIECES = """
+import json, pathlib
+
+def open(path): return pathlib.Path(path)
+def names(path): return [json.loads(line)["name"] for line in path.read_text().splitlines()] if path.exists() else []
+
+def add(path, name="a"):
+    with path.open("a") as file:
+        json.dump({"name": name}, file)
+        file.write("\\n")
+"""
+
+# Ctrl-C after ``pop`` does harm only if the name is there already. The next call then saves the loss.
+DROPS_AN_ENTRY_IN_MEMORY = """
+import json, os, pathlib, types
+
+ALONE = True
+
+def open(path):
+    path = pathlib.Path(path)
+    return types.SimpleNamespace(path=path, counts=json.loads(path.read_text()) if path.exists() else {})
+
+def counts(store): return sorted(store.counts.items())
+
+def add(store, name="a"):
+    count = store.counts.pop(name, 0)
+    store.counts[name] = count + 1
+    new = store.path.with_suffix(".new")
+    new.write_text(json.dumps(store.counts))
+    os.replace(new, store.path)
+"""
+
 REPLACES_ATOMICALLY = """
 import json, os, pathlib, tempfile
 
@@ -113,11 +189,31 @@ def add(path, name="a"):
 """
 
 
-@pytest.mark.parametrize("source", [WRITES_THROUGH_PATHLIB, WRITES_THROUGH_A_LIBRARY], ids=["pathlib", "library"])
-def test_a_file_that_other_code_has_truncated_stays_empty(source, tmp_path):
+@pytest.mark.parametrize(
+    "source", [WRITES_THROUGH_PATHLIB, WRITES_THROUGH_A_LIBRARY, APPENDS_IN_PIECES], ids=["pathlib", "library", "json"]
+)
+def test_a_file_that_other_code_was_writing_stays_incomplete(source, tmp_path):
     result = check_source(tmp_path, source, Check("interrupt", "add"))
     assert result.status is Status.FAILED
     assert "JSONDecodeError" in run_reproducer(tmp_path, result).stderr
+
+
+@pytest.mark.parametrize(
+    ("source", "function"),
+    [
+        pytest.param(TRUNCATES_IN_PLACE, "truncate", id="truncate"),
+        pytest.param(DELETES_THROUGH_PATHLIB, "unlink", id="pathlib"),
+        pytest.param(DELETES_THROUGH_SHUTIL, "unlink", id="shutil"),
+        pytest.param(DROPS_AN_ENTRY_IN_MEMORY, "pop", id="memory"),
+    ],
+)
+def test_data_is_lost_between_two_steps(source, function, tmp_path):
+    result = check_source(tmp_path, source, Check("interrupt", "add"))
+    assert result.status is Status.FAILED
+    assert any(line.strip().startswith("interrupted(") and f'"{function}"' in line for line in result.reproducer)
+    *_, expected, actual = run_reproducer(tmp_path, result).stdout.splitlines()
+    assert actual.startswith("actual:")
+    assert actual.removeprefix("actual:").strip() not in expected.removeprefix("expected: ").split(" or ")
 
 
 def test_a_temporary_file_that_is_left_behind_does_no_harm(tmp_path):

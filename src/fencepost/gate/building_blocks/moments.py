@@ -3,6 +3,8 @@
 Either can happen when a function written in C returns. ``fencepost.program.moments`` acts at such a moment.
 """
 
+import io
+import os
 import sys
 from collections import Counter
 from collections.abc import Callable
@@ -12,6 +14,7 @@ from types import FrameType
 from typing import Any
 
 from fencepost.base.call_sites import INSTALLED_PACKAGES, is_under_test
+from fencepost.drivers.files.calls import OS_FILE_FUNCTIONS, FileVerb
 from fencepost.findings.traces import Milestone
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.trial import Trial
@@ -30,6 +33,11 @@ INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
 DRIVERS = {"pg8000", "psycopg", "psycopg2"}
 """A check file imports these, but they are not the code under test."""
+CHANGING_VERBS = {FileVerb.OPEN, FileVerb.WRITE, FileVerb.CREATE, FileVerb.DELETE, FileVerb.RENAME, FileVerb.LINK}
+CHANGING_FUNCTIONS = {name for name, (verb, _) in OS_FILE_FUNCTIONS.items() if verb in CHANGING_VERBS}
+FILE_MODULES = {os.name, "_io"}  # where the functions of ``os`` and the built-in ``open`` are defined
+FILE_OBJECTS = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
+WRITING_METHODS = {"write", "writelines", "truncate"}
 
 
 @dataclass(frozen=True)
@@ -50,7 +58,7 @@ class Moment:
 
     at: FunctionReturn
     location: CodeLocation | None
-    """Where the target's own code called the function. None if the function accesses the storage for it."""
+    """Where the function was called. None if it has accessed the storage, which makes each of its returns differ."""
 
     def matcher(self, on_match: Callable[[FrameType], object] = _record_preemption) -> MomentMatcher:
         """Return a matcher for one call. It calls ``on_match`` at the moment, which adds that to the call's trace."""
@@ -68,25 +76,32 @@ class Moment:
 def moments_of(session: Session, scenario: Scenario, *, skips_frameworks: bool = False) -> list[Moment]:
     """Make the call of a scenario, and return its moments.
 
-    Two kinds of return count: from an access to the storage, and from a C function that the target's code called.
-    Opening a file is such an access, whoever does it. For example, ``with fs.open(path, "w") as f: json.dump(data, f)``
-    calls no C function itself while the file is empty.
+    A return counts if the target's code has called the function. It also counts, whoever has called the function:
+
+    - after an access to the storage. ``path.unlink(); new.rename(path)`` calls no C function itself while the file is
+      missing.
+    - after the first write to a file object at each location. ``json.dump(data, file)`` writes hundreds of pieces, and
+      the file is incomplete after any of them.
 
     ``skips_frameworks`` leaves out the hundreds within a framework, except where it manages connections.
     """
     moments = []
     returns: Counter[str] = Counter()
+    writers: set[CodeLocation] = set()
     is_own = partial(_is_application if skips_frameworks else _is_in_packages, _own_packages(session.target))
 
     def note_return(caller: FrameType, function: Any) -> bool:
         if _package_of(caller) not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
-            opens_file = function.__name__ == "open"  # the built-in function, and ``os.open``
-            if opens_file or session.storage.is_driver_return(function):
+            location = CodeLocation(id(caller.f_code), caller.f_lasti)
+            if _may_change_files(function) or session.storage.is_driver_return(function):
                 moments.append(Moment(at, location=None))
             elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
-                moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
+                moments.append(Moment(at, location))
+            elif _writes_to_file_object(function) and location not in writers:
+                writers.add(location)
+                moments.append(Moment(at, location))
         return False  # never match, so that the profiler sees the whole call
 
     session.go_to(scenario)
@@ -105,6 +120,15 @@ def call_with_pause(trial: Trial, call: Call, moment: Moment, action: Callable[[
 
     at_moment(lambda: operations.append(trial.call(call)), moment.matcher(), pause)
     return operations[0]
+
+
+def _may_change_files(function: Any) -> bool:
+    return function.__name__ in CHANGING_FUNCTIONS and getattr(function, "__module__", None) in FILE_MODULES
+
+
+def _writes_to_file_object(function: Any) -> bool:
+    owner = getattr(function, "__self__", None)
+    return function.__name__ in WRITING_METHODS and isinstance(owner, FILE_OBJECTS)
 
 
 def _package_of(frame: FrameType) -> str:

@@ -1,17 +1,18 @@
 """Delivers Ctrl-C in the middle of a call, which the program catches. Also SIGTERM, if the target has a handler for it.
 
-The signal arrives after each response of the storage, after each opening of a file, and once at each other point in the
-target's own code where Python can run a signal handler. A call that still returns must have taken effect; an
-interrupted one may or may not have. No lock may stay behind, and the next write on the same handle must not be lost.
+The signal arrives after each response of the storage, after each opening of a file or change to one, and at each other
+point in the target's own code where Python can run a signal handler. A call that still returns must have taken effect;
+an interrupted one may or may not have. No lock may stay behind, and the next write on the same handle must not be lost.
 
 The user cannot fix a weakness of a framework, so the check continues after one, and reports it only if it finds nothing
 else.
 """
 
 import signal
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import product, takewhile
 from types import FrameType
 
 from fencepost.findings.kinds import Trigger
@@ -49,53 +50,57 @@ class Interrupt(Technique):
     def run(self, context: CheckContext) -> None:
         if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # set by the runner; the target has no handler of its own
             signal.signal(signal.SIGINT, signal.default_int_handler)
-        # The signals to send, each with the locations at which it has been sent.
-        tried_locations: dict[signal.Signals, set[CodeLocation]] = {signal.SIGINT: set()}
-        if callable(signal.getsignal(signal.SIGTERM)):
-            tried_locations[signal.SIGTERM] = set()
+        signals = [signal.SIGINT, signal.SIGTERM] if callable(signal.getsignal(signal.SIGTERM)) else [signal.SIGINT]
 
-        weaknesses: list[Violation] = []
-        with context.session:
-            for scenario in context.scenarios(MAX_SCENARIOS):
-                if context.target.is_coroutine(scenario.call.function):
-                    continue
-                for signal_number, locations in tried_locations.items():
-                    weaknesses += _interrupt_at_each_moment(context, scenario, signal_number, locations)
+        weaknesses = []
+        with context.session as session:
+            for scenario, moment in _choose_moments(context):
+                for signal_number, clients in product(signals, recovery_variants(context.target)):
+                    if weakness := _try(context, _Interruption(session, scenario, moment, signal_number, clients)):
+                        weaknesses.append(weakness)
         if weaknesses and not context.coverage.limit:  # a warning must not hide that the check is incomplete
             raise weaknesses[0]
 
 
-def _interrupt_at_each_moment(
-    context: CheckContext, scenario: Scenario, signal_number: signal.Signals, tried_locations: set[CodeLocation]
-) -> list[Violation]:
-    """Return the violations that a framework has caused, and raise any other."""
+def _choose_moments(context: CheckContext) -> Iterator[tuple[Scenario, Moment]]:
+    """Yield each access to the storage, and the first moment at each other location of each scenario.
+
+    If an earlier scenario had that location too, the moment comes last, while the budget lasts. It can still matter:
+    a signal after ``entries.pop(key, None)`` does no harm until the key is there.
+    """
     session = context.session
-    moments = session.reuse.survey(scenario, partial(moments_of, session, scenario, skips_frameworks=True))
-    weaknesses = []
-    for moment in context.points(_choose_moments(moments, tried_locations)):
-        for clients in recovery_variants(context.target):
-            interruption = _Interruption(session, scenario, moment, signal_number, clients)
-            try:
-                if session.reuse.run_fault(interruption.run, scenario, fault=(moment, signal_number, clients)):
-                    context.count_fault(scenario.call, INTERRUPTS)
-            except Violation as violation:
-                violation.framework = interruption.framework_to_blame()
-                if violation.framework is None:
-                    raise
-                context.count_fault(scenario.call, INTERRUPTS)
-                weaknesses.append(violation)
-    return weaknesses
+    tried: set[CodeLocation] = set()
+    variations = []
+    for scenario in context.scenarios(MAX_SCENARIOS):
+        if context.target.is_coroutine(scenario.call.function):
+            continue
+        moments = session.reuse.survey(scenario, partial(moments_of, session, scenario, skips_frameworks=True))
+        accesses = [moment for moment in moments if moment.location is None]
+        # An earlier moment replaces a later one.
+        first_at = {moment.location: moment for moment in reversed(moments) if moment.location}
+        new = [moment for location, moment in first_at.items() if location not in tried]
+        variations += [(scenario, moment) for location, moment in first_at.items() if location in tried]
+        tried.update(first_at)
+        for moment in context.points([*accesses, *new]):
+            yield scenario, moment
+    context.random.shuffle(variations)
+    yield from takewhile(lambda _: context.has_trials_left, variations)
 
 
-def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation]) -> list[Moment]:
-    """Return each response of the storage, and the first moment at each new location, which then counts as tried."""
-    responses = [moment for moment in moments if moment.location is None]
-    first_by_location = {}
-    for moment in reversed(moments):  # an earlier moment replaces a later one
-        if moment.location is not None and moment.location not in tried_locations:
-            first_by_location[moment.location] = moment
-    tried_locations.update(first_by_location)
-    return [*responses, *first_by_location.values()]
+def _try(context: CheckContext, interruption: _Interruption) -> Violation | None:
+    """Run one trial. Return its violation if a framework has caused it, and raise any other."""
+    scenario = interruption.scenario
+    fault = (interruption.moment, interruption.signal_number, interruption.clients)
+    try:
+        if context.session.reuse.run_fault(interruption.run, scenario, fault):
+            context.count_fault(scenario.call, INTERRUPTS)
+    except Violation as violation:
+        violation.framework = interruption.framework_to_blame()
+        if violation.framework is None:
+            raise
+        context.count_fault(scenario.call, INTERRUPTS)
+        return violation
+    return None
 
 
 @dataclass
