@@ -156,6 +156,19 @@ def add(path, name="a"):
         file.write("\\n")
 """
 
+# The first ``json.dump`` is harmless, and writes from the same line of the library as the second.
+APPENDS_AFTER_ANOTHER_DUMP = (
+    APPENDS_IN_PIECES
+    + """
+append = add
+
+def add(path, name="a"):
+    with path.with_suffix(".last").open("w") as file:
+        json.dump(name, file)
+    append(path, name)
+"""
+)
+
 # Ctrl-C after ``pop`` does harm only if the name is there already. The next call then saves the loss.
 DROPS_AN_ENTRY_IN_MEMORY = """
 import json, os, pathlib, types
@@ -190,7 +203,13 @@ def add(path, name="a"):
 
 
 @pytest.mark.parametrize(
-    "source", [WRITES_THROUGH_PATHLIB, WRITES_THROUGH_A_LIBRARY, APPENDS_IN_PIECES], ids=["pathlib", "library", "json"]
+    "source",
+    [
+        pytest.param(WRITES_THROUGH_PATHLIB, id="pathlib"),
+        pytest.param(WRITES_THROUGH_A_LIBRARY, id="library"),
+        pytest.param(APPENDS_IN_PIECES, id="json"),
+        pytest.param(APPENDS_AFTER_ANOTHER_DUMP, id="second-file"),
+    ],
 )
 def test_a_file_that_other_code_was_writing_stays_incomplete(source, tmp_path):
     result = check_source(tmp_path, source, Check("interrupt", "add"))

@@ -58,7 +58,7 @@ class Moment:
 
     at: FunctionReturn
     location: CodeLocation | None
-    """Where the function was called. None if it has accessed the storage, which makes each of its returns differ."""
+    """Where the function was called. None for an access to the storage, which counts wherever it is made."""
 
     def matcher(self, on_match: Callable[[FrameType], object] = _record_preemption) -> MomentMatcher:
         """Return a matcher for one call. It calls ``on_match`` at the moment, which adds that to the call's trace."""
@@ -76,18 +76,15 @@ class Moment:
 def moments_of(session: Session, scenario: Scenario, *, skips_frameworks: bool = False) -> list[Moment]:
     """Make the call of a scenario, and return its moments.
 
-    A return counts if the target's code has called the function. It also counts, whoever has called the function:
-
-    - after an access to the storage. ``path.unlink(); new.rename(path)`` calls no C function itself while the file is
-      missing.
-    - after the first write to a file object at each location. ``json.dump(data, file)`` writes hundreds of pieces, and
-      the file is incomplete after any of them.
+    Two kinds of return count: from a C function that the target's code has called, and from an access to the storage,
+    whoever makes it. For example, ``path.unlink(); new.rename(path)`` calls no C function itself while the file is
+    missing.
 
     ``skips_frameworks`` leaves out the hundreds within a framework, except where it manages connections.
     """
     moments = []
     returns: Counter[str] = Counter()
-    writers: set[CodeLocation] = set()
+    file_accesses = _FileAccesses()
     is_own = partial(_is_application if skips_frameworks else _is_in_packages, _own_packages(session.target))
 
     def note_return(caller: FrameType, function: Any) -> bool:
@@ -95,12 +92,9 @@ def moments_of(session: Session, scenario: Scenario, *, skips_frameworks: bool =
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
             location = CodeLocation(id(caller.f_code), caller.f_lasti)
-            if _may_change_files(function) or session.storage.is_driver_return(function):
+            if file_accesses.includes(function, location) or session.storage.is_driver_return(function):
                 moments.append(Moment(at, location=None))
             elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
-                moments.append(Moment(at, location))
-            elif _writes_to_file_object(function) and location not in writers:
-                writers.add(location)
                 moments.append(Moment(at, location))
         return False  # never match, so that the profiler sees the whole call
 
@@ -122,13 +116,27 @@ def call_with_pause(trial: Trial, call: Call, moment: Moment, action: Callable[[
     return operations[0]
 
 
-def _may_change_files(function: Any) -> bool:
-    return function.__name__ in CHANGING_FUNCTIONS and getattr(function, "__module__", None) in FILE_MODULES
+class _FileAccesses:
+    """Recognizes the C functions that open or change a file during one call.
 
+    A loop that writes to one file object counts once, because ``json.dump(data, file)`` writes hundreds of pieces.
+    """
 
-def _writes_to_file_object(function: Any) -> bool:
-    owner = getattr(function, "__self__", None)
-    return function.__name__ in WRITING_METHODS and isinstance(owner, FILE_OBJECTS)
+    def __init__(self) -> None:
+        # A reference to a file object would keep it from being closed, so this holds its id.
+        self._writes: set[tuple[CodeLocation, int]] = set()
+
+    def includes(self, function: Any, location: CodeLocation) -> bool:
+        if function.__name__ in CHANGING_FUNCTIONS and getattr(function, "__module__", None) in FILE_MODULES:
+            self._writes.clear()  # a file that is opened now may get the id of one that has been closed
+            return True
+        file = getattr(function, "__self__", None)
+        if function.__name__ not in WRITING_METHODS or not isinstance(file, FILE_OBJECTS):
+            return False
+        write = (location, id(file))
+        is_new = write not in self._writes
+        self._writes.add(write)
+        return is_new
 
 
 def _package_of(frame: FrameType) -> str:

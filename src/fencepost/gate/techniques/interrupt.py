@@ -65,8 +65,8 @@ class Interrupt(Technique):
 def _choose_moments(context: CheckContext) -> Iterator[tuple[Scenario, Moment]]:
     """Yield each access to the storage, and the first moment at each other location of each scenario.
 
-    If an earlier scenario had that location too, the moment comes last, while the budget lasts. It can still matter:
-    a signal after ``entries.pop(key, None)`` does no harm until the key is there.
+    A moment whose location an earlier scenario has tried is put off until the end, and gets what is left of the budget.
+    It can still matter: a signal after ``entries.pop(key, None)`` does harm only if the key was there.
     """
     session = context.session
     tried: set[CodeLocation] = set()
